@@ -101,7 +101,7 @@ impl NodeAccess {
         let (Some(audit), Some(principal)) = (&self.audit_log, &login.principal) else { return };
         let certificate =
             login.certificate.as_deref().map(|id| CertificateId::from_text(id).serial_hex().to_owned());
-        let certificate = certificate.map_or_else(String::new, |serial| format!(", certificate {serial}"));
+        let certificate = certificate.map_or_default(|serial| format!(", certificate {serial}"));
         let entry = AuditEntry {
             node: self.node,
             principal: principal.clone(),
@@ -167,7 +167,7 @@ impl NodeAccess {
         let FailedCommand { log_index, operation_name, reason, quarantined_item, .. } = failed;
         let quarantine_note = quarantined_item
             .as_ref()
-            .map_or_else(String::new, |record| format!(", {} {} is quarantined", record.kind, record.id));
+            .map_or_default(|record| format!(", {} {} is quarantined", record.kind, record.id));
         let log_index = AuditEntry {
             node: self.node,
             operation: "pass_over".to_owned(),
@@ -271,7 +271,7 @@ impl Drop for CallAuditGuard<'_> {
 }
 
 /// Returns the current time in milliseconds since the Unix epoch.
-fn now_ms() -> u64 {
+pub(crate) fn now_ms() -> u64 {
     let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     u64::try_from(since.as_millis()).unwrap_or(u64::MAX)
 }

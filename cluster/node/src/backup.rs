@@ -182,20 +182,15 @@ pub struct BackupDirectory {
     log_archive_path: Option<PathBuf>,
 }
 
-impl From<&Path> for BackupDirectory {
-    fn from(path: &Path) -> Self {
+impl<P: AsRef<Path> + ?Sized> From<&P> for BackupDirectory {
+    fn from(path: &P) -> Self {
+        let path = path.as_ref();
         Self {
             path: path.to_owned(),
             storage: BackupStorage::from_root(path),
             encryption_keys: None,
             log_archive_path: None,
         }
-    }
-}
-
-impl From<&PathBuf> for BackupDirectory {
-    fn from(path: &PathBuf) -> Self {
-        Self::from(path.as_path())
     }
 }
 

@@ -278,6 +278,22 @@ pub struct Directory {
     pub(crate) upgraded_version: u16,
 }
 
+impl ShardEntry {
+    /// Returns the entry of an empty shard whose replicas are on `nodes`.
+    fn new(group: u32, nodes: Vec<u64>) -> Self {
+        Self {
+            group,
+            bootstrap_nodes: nodes.clone(),
+            replica_nodes: nodes.clone(),
+            desired_voters: nodes,
+            registered_product_count: 0,
+            is_copied_from_parent: false,
+            behaviour_version: INITIAL_BEHAVIOUR,
+            grants_version: 0,
+        }
+    }
+}
+
 fn is_default<T: Default + PartialEq>(value: &T) -> bool {
     *value == T::default()
 }

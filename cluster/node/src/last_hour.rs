@@ -4,6 +4,7 @@
 //! a call increments one counter.
 
 use super::{NodeContext, payment_latency};
+use crate::access::now_ms;
 use fen_api::node_reports::{EventKind, MetricsSample, NodeEvent, NodeReport};
 use fen_raft::GroupId;
 use futures_util::future::BoxFuture;
@@ -41,10 +42,6 @@ fn push<T>(buffer: &Mutex<VecDeque<T>>, capacity: usize, item: T) {
 
 fn copy_buffer<T: Clone>(buffer: &Mutex<VecDeque<T>>) -> Vec<T> {
     buffer.lock().iter().cloned().collect()
-}
-
-fn now_ms() -> u64 {
-    u64::try_from(jiff::Timestamp::now().as_millisecond()).unwrap_or_default()
 }
 
 impl RecentActivity {
@@ -110,18 +107,14 @@ fn process_cpu_time_ms() -> u64 {
 
 /// Takes a sample every few seconds until the node stops.
 pub async fn run_activity_sampler(context: Arc<NodeContext>) {
-    let (mut before, mut since) = (WorkCounters::default(), Instant::now());
-    let mut is_first = true;
+    let (mut before, mut since) = (read_counters(&context).await, Instant::now());
     loop {
-        let current = read_counters(&context).await;
-        let interval = since.elapsed();
-        since = Instant::now();
-        if !is_first {
-            let sample = build_activity_sample(&context, &before, &current, interval).await;
-            push(&context.shard_router.recent_activity().metric_samples, ACTIVITY_SAMPLES_MAX, sample);
-        }
-        (before, is_first) = (current, false);
         tokio::time::sleep(SAMPLE_INTERVAL).await;
+        let current = read_counters(&context).await;
+        let interval = std::mem::replace(&mut since, Instant::now()).elapsed();
+        let sample = build_activity_sample(&context, &before, &current, interval).await;
+        push(&context.shard_router.recent_activity().metric_samples, ACTIVITY_SAMPLES_MAX, sample);
+        before = current;
     }
 }
 

@@ -65,7 +65,7 @@ pub async fn run(
     prepare_day_end_chunks: PrepareDayEndChunks,
 ) {
     let mut changes = router.subscribe_to_directory();
-    let mut day_end_timers_by_shard = DayEndTimersByShard::new();
+    let mut day_end_timers_by_shard = DayEndTimersByShard::default();
     let mut balancer_timers = BalancerTimers::new(config.clone());
     let mut quorum_checks = QuorumChecks::default();
     loop {

@@ -34,8 +34,6 @@ const KEYS_BYTES_MAX: usize = 1 << 20;
 #[derive(Debug, Error)]
 pub(super) enum IssuerKeysError {
     #[error("{path}: {source}")]
-    ReadFile { path: PathBuf, source: io::Error },
-    #[error("{path}: {source}")]
     InvalidFile { path: PathBuf, source: BoxError },
     #[error(transparent)]
     InvalidKeys(fen_access::token::KeySetError),
@@ -84,13 +82,9 @@ pub(super) fn build_refreshing_issuer(
     let token_validator = Arc::new(TokenValidator::new_without_keys(config.token_requirements()));
     if issuer_keys_url(&config.jwks_path_or_url).is_none() {
         // Report an invalid file immediately.
-        let keys = std::fs::read_to_string(&config.jwks_path_or_url).map_err(|source| {
-            IssuerKeysError::ReadFile { path: config.jwks_path_or_url.clone().into(), source }
-        })?;
-        token_validator.set_keys(&keys).map_err(|error| IssuerKeysError::InvalidFile {
-            path: config.jwks_path_or_url.clone().into(),
-            source: error.into(),
-        })?;
+        let load = || Ok(token_validator.set_keys(&std::fs::read_to_string(&config.jwks_path_or_url)?)?);
+        let path = config.jwks_path_or_url.clone().into();
+        load().map_err(|source| IssuerKeysError::InvalidFile { path, source })?;
     }
     let (count_sender, refresh_count) = watch::channel(0);
     let refresh_trigger = Arc::new(Notify::new());

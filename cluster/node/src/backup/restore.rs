@@ -81,11 +81,11 @@ fn describe_restore_origin(
     nodes: &BTreeMap<u64, NodeEntry>,
 ) -> String {
     let name = BackupDirectory::name(Path::new(backup_name));
-    let until = target.map_or_else(String::new, |target| {
+    let until = target.map_or_default(|target| {
         let time = jiff::Timestamp::from_nanosecond(i128::from(target.target_time_ns)).unwrap_or_default();
         format!(" until {time}")
     });
-    let standby = standby_site.map_or_else(String::new, |site| format!(" as standby {site}"));
+    let standby = standby_site.map_or_default(|site| format!(" as standby {site}"));
     let nodes: Vec<String> = nodes
         .iter()
         .map(|(id, node)| format!("{id} {} {}", node.peer_address, node.client_address))
@@ -395,18 +395,14 @@ impl RestoreJob<'_> {
             };
             let members = self.raft_members(&held_shard.replica_nodes);
             let base = shard_dir(*group);
-            self.restore_shard(disk, (*group, base.as_path()), contents, &members).map_err(|error| {
-                match error {
-                    BackupError::File { path, source } if Path::new(&path) == base => {
-                        file_error(&data.join(&base))(source)
-                    }
-                    // This includes errors in backup files, which already name their path.
-                    BackupError::File { .. }
-                    | BackupError::Corrupt(_)
-                    | BackupError::LogIncomplete(_)
-                    | BackupError::InvalidRequest(_)
-                    | BackupError::Client(_) => error,
+            self.restore_shard(disk, (*group, base.as_path()), contents, &members).map_err(|mut error| {
+                // An error in a backup file already has its whole path.
+                if let BackupError::File { path, .. } = &mut error
+                    && Path::new(path) == base
+                {
+                    *path = data.join(&base).display().to_string();
                 }
+                error
             })?;
         }
         let all: Vec<u64> = self.node_configs.iter().map(|config| config.node_id).collect();

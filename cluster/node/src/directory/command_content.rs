@@ -499,27 +499,19 @@ pub enum ProposalDecodeError {
 impl DecodedProposal {
     /// Decodes a proposal's content.
     pub fn decode(content: &str) -> Result<Self, ProposalDecodeError> {
-        let from_hex = |text: &str| {
-            HEXLOWER.decode(text.as_bytes()).map_err(|_| ProposalDecodeError::FromDifferentRelease)
+        use ProposalDecodeError::{FromDifferentRelease, MalformedCommand};
+        let from_hex = |text: String| HEXLOWER.decode(text.as_bytes()).map_err(|_| FromDifferentRelease);
+        let decoded = match serde_json::from_str(content).map_err(|_| FromDifferentRelease)? {
+            ProposedCommand::PackedRecords { kind, records } => {
+                Ok(Self::PackedRecords(kind, from_hex(records)?.into()))
+            }
+            ProposedCommand::Agreements(text) => {
+                AgreementCommand::decode(&from_hex(text)?).map(Self::Agreements)
+            }
+            ProposedCommand::Loans(text) => LoanCommand::decode(&from_hex(text)?).map(Self::Loans),
+            ProposedCommand::DirectoryChange(change) => Ok(Self::DirectoryChange(change)),
         };
-        Ok(
-            match serde_json::from_slice(content.as_bytes())
-                .map_err(|_| ProposalDecodeError::FromDifferentRelease)?
-            {
-                ProposedCommand::PackedRecords { kind, records } => {
-                    Self::PackedRecords(kind, Bytes::from(from_hex(&records)?))
-                }
-                ProposedCommand::Agreements(bytes) => Self::Agreements(
-                    AgreementCommand::decode(&from_hex(&bytes)?)
-                        .map_err(|error| ProposalDecodeError::MalformedCommand(error.into()))?,
-                ),
-                ProposedCommand::Loans(bytes) => Self::Loans(
-                    LoanCommand::decode(&from_hex(&bytes)?)
-                        .map_err(|error| ProposalDecodeError::MalformedCommand(error.into()))?,
-                ),
-                ProposedCommand::DirectoryChange(change) => Self::DirectoryChange(change),
-            },
-        )
+        decoded.map_err(|error| MalformedCommand(error.into()))
     }
 
     /// Returns the command as it was submitted, or `None` for a kind that is never stored for approval, such as

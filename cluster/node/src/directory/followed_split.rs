@@ -16,7 +16,6 @@
 
 use super::error::ChangeError;
 use super::{Directory, DirectoryChange, ShardEntry, ShardSplit, SplitChange, SplitCopyOrigin, SplitOutcome};
-use fen_net::INITIAL_BEHAVIOUR;
 use fen_raft::GroupId;
 
 /// The index of the entry in a new shard's log that represents the copy of its parent. The shard's own entries follow.
@@ -78,16 +77,7 @@ impl Directory {
     }
 
     fn begin_replicated_split(&mut self, group: u32, parent_shard: u32) {
-        let new_shard = ShardEntry {
-            group,
-            bootstrap_nodes: Vec::new(),
-            replica_nodes: Vec::new(),
-            desired_voters: Vec::new(),
-            registered_product_count: 0,
-            is_copied_from_parent: true,
-            behaviour_version: INITIAL_BEHAVIOUR,
-            grants_version: 0,
-        };
+        let new_shard = ShardEntry { is_copied_from_parent: true, ..ShardEntry::new(group, Vec::new()) };
         self.split_in_progress = Some(ShardSplit {
             new_shard,
             parent_shard,

@@ -27,19 +27,7 @@ impl Directory {
         // All initial nodes bootstrap the cluster directory's group. In a larger cluster, its voters are
         // reduced later.
         self.directory_voters = self.initial_nodes(&ids, DIRECTORY_VOTERS, 0);
-        let entry = |shard: u32| {
-            let nodes = self.initial_nodes(&ids, replicas, shard);
-            ShardEntry {
-                group: shard + 1,
-                bootstrap_nodes: nodes.clone(),
-                replica_nodes: nodes.clone(),
-                desired_voters: nodes,
-                registered_product_count: 0,
-                is_copied_from_parent: false,
-                behaviour_version: INITIAL_BEHAVIOUR,
-                grants_version: 0,
-            }
-        };
+        let entry = |shard: u32| ShardEntry::new(shard + 1, self.initial_nodes(&ids, replicas, shard));
         self.shards = (0..shards).map(entry).collect();
         let first = |shard: u32| u16::try_from(u32::from(SLOTS) * shard / shards).unwrap_or(SLOTS);
         self.slot_ranges =

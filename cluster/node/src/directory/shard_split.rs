@@ -4,7 +4,6 @@
 use super::error::ChangeError;
 use super::{Directory, SHARDS_MAX, ShardEntry, ShardSplit, SlotRange, SplitOutcome};
 use fen_book::home::{SLOTS, Slot};
-use fen_net::INITIAL_BEHAVIOUR;
 use fen_raft::GroupId;
 
 impl ShardSplit {
@@ -74,19 +73,9 @@ impl Directory {
         if moving_slots.is_empty() {
             return Err(ChangeError::NotSplittable { parent });
         }
-        let shard = ShardEntry {
-            group,
-            bootstrap_nodes: nodes.clone(),
-            replica_nodes: nodes.clone(),
-            desired_voters: nodes,
-            registered_product_count: 0,
-            is_copied_from_parent: true,
-            // The copy starts with the parent's version. The reconciler appends any version activated since
-            // then to the new shard's log.
-            behaviour_version: INITIAL_BEHAVIOUR,
-            // Grant changes that were delivered before the split are counted in the parent's entry.
-            grants_version: 0,
-        };
+        // The copy starts with the parent's version and grants. The reconciler appends any version activated since
+        // then to the new shard's log, and grant changes from before the split are counted in the parent's entry.
+        let shard = ShardEntry { is_copied_from_parent: true, ..ShardEntry::new(group, nodes) };
         self.split_in_progress = Some(ShardSplit {
             new_shard: shard,
             parent_shard: parent,
@@ -158,20 +147,12 @@ impl Directory {
         self.shards.push(shard);
         let owner = |slot: u16| {
             let after = self.slot_ranges.partition_point(|run| run.first_slot <= slot);
-            let before = after.checked_sub(1).and_then(|run| self.slot_ranges.get(run));
-            if moved.binary_search(&slot).is_ok() {
-                group
-            } else {
-                before.map_or(group, |run| run.owner_group)
-            }
+            let before = self.slot_ranges[..after].last().filter(|_| moved.binary_search(&slot).is_err());
+            before.map_or(group, |run| run.owner_group)
         };
-        let mut runs: Vec<SlotRange> = Vec::new();
-        for first_slot in 0..SLOTS {
-            let group = owner(first_slot);
-            if runs.last().is_none_or(|run| run.owner_group != group) {
-                runs.push(SlotRange { first_slot, owner_group: group });
-            }
-        }
+        let mut runs: Vec<_> =
+            (0..SLOTS).map(|first_slot| SlotRange { first_slot, owner_group: owner(first_slot) }).collect();
+        runs.dedup_by_key(|run| run.owner_group);
         self.slot_ranges = runs;
     }
 }

@@ -35,7 +35,7 @@ use std::path::PathBuf;
 const PROMOTION_REQUEST_TTL_MS: u64 = 3_600_000;
 
 /// A standby site, which replicates a primary site.
-#[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug)]
+#[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize, Debug)]
 #[allow(clippy::struct_excessive_bools, reason = "each is a stored, independent fact")]
 pub struct Standby {
     /// This site's name.
@@ -102,15 +102,7 @@ impl Standby {
             primary_archive_path,
             primary_log_indexes,
             replicated_log_time,
-            started_round_log_time: None,
-            has_replication_ended: false,
-            promotion_request: None,
-            promotion_started_at: None,
-            request_accepts_data_loss: false,
-            is_data_loss_approved: false,
-            is_request_for_switchover: false,
-            is_switchover: false,
-            has_primary_missed_fence: false,
+            ..Self::default()
         }
     }
 
@@ -332,7 +324,7 @@ impl Directory {
             }
             SiteChange::TakenOver {
                 change_feed_resume_cursor,
-                unconfirmed_fence_reason: fence_error,
+                unconfirmed_fence_reason,
                 primary_stopped_log_time,
             } => {
                 if self.records_replication_cut()
@@ -340,20 +332,14 @@ impl Directory {
                 {
                     return Err(ChangeError::StaleReplicationState);
                 }
-                if let Some(Standby {
-                    site_name: site,
-                    primary_cluster_id: cluster,
-                    replicated_log_time: at,
-                    ..
-                }) = self.standby.take()
-                {
+                if let Some(standby) = self.standby.take() {
                     self.site_failover_count += 1;
                     self.site_takeover = Some(Takeover {
-                        new_primary_site: site,
-                        former_primary_cluster_id: cluster,
-                        replicated_log_time: at,
+                        new_primary_site: standby.site_name,
+                        former_primary_cluster_id: standby.primary_cluster_id,
+                        replicated_log_time: standby.replicated_log_time,
                         change_feed_resume_cursor,
-                        unconfirmed_fence_reason: fence_error,
+                        unconfirmed_fence_reason,
                         primary_stopped_log_time,
                     });
                 }

@@ -31,13 +31,10 @@ type PreparedDayEndChunk = Result<Option<BusinessDate>, ServeError>;
 
 /// The business date of each shard that is closing a day, and the time since which no caller has made progress. The
 /// caller that requested the day-end drives it; the reconciler only resumes abandoned work.
+#[derive(Default)]
 pub(super) struct DayEndTimersByShard(BTreeMap<u32, (Option<i32>, Instant)>);
 
 impl DayEndTimersByShard {
-    pub(super) fn new() -> Self {
-        Self(BTreeMap::new())
-    }
-
     /// Records a shard's business date during a day-end through `through`, and returns whether a caller has advanced it.
     /// That restarts every shard's timer, because a caller drives all shards: the others are slow or wait in lockstep.
     fn observe(&mut self, group: u32, date: Option<i32>, through: i32, now: Instant) -> bool {
@@ -168,7 +165,7 @@ mod tests {
 
     /// Returns the timers after a round at `start` has found shards 1 and 2 on day 5.
     fn start_day_end(start: Instant) -> DayEndTimersByShard {
-        let mut timers = DayEndTimersByShard::new();
+        let mut timers = DayEndTimersByShard::default();
         for group in [1, 2] {
             assert!(!timers.observe(group, Some(5), THROUGH, start));
             assert!(!timers.is_stalled(group, start));

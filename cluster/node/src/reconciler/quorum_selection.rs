@@ -22,12 +22,8 @@ pub(super) async fn find_shards_without_quorum(
     timers: &BalancerTimers,
     checks: &mut QuorumChecks,
 ) -> Vec<u32> {
-    let mut suspects = Vec::new();
-    for shard in &directory.shards {
-        if !timers.has_working_quorum(shard.group, &shard.replica_nodes) {
-            suspects.push(shard.group);
-        }
-    }
+    let lacks_quorum = |shard: &&ShardEntry| !timers.has_working_quorum(shard.group, &shard.replica_nodes);
+    let suspects = directory.shards.iter().filter(lacks_quorum).map(|shard| shard.group).collect();
     let check = |group: u32| -> BoxFuture<'static, bool> {
         let (router, deadline) = (router.clone(), Instant::now() + QUORUM_CHECK_TIMEOUT);
         // A leader without a quorum still reports its status, but cannot confirm a read.

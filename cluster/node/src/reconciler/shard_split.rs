@@ -27,6 +27,10 @@ use fen_shard::kind;
 use zerocopy::IntoBytes;
 
 impl ReconcilerRound<'_> {
+    async fn change_split(&mut self, group: u32, change: SplitChange) {
+        self.try_change_directory(&DirectoryChange::Split { group, change }).await;
+    }
+
     /// Runs one or more steps of the shard split in progress.
     pub(super) async fn advance_split(&mut self) {
         let Some(shard_split) = self.cluster_directory.split_in_progress.clone() else { return };
@@ -50,11 +54,7 @@ impl ReconcilerRound<'_> {
                 node = lost,
                 "a node of the new shard is down; restarting the split"
             );
-            self.try_change_directory(&DirectoryChange::Split {
-                group,
-                change: SplitChange::Restart { nodes },
-            })
-            .await;
+            self.change_split(group, SplitChange::Restart { nodes }).await;
             return Ok(format!("{}: restarting the split", self.balancer_timers.describe_outage(lost)));
         }
         if shard_split.parent_release_log_index.is_none() {
@@ -72,11 +72,7 @@ impl ReconcilerRound<'_> {
             }
             // An abort must know whether customers may be blocked, so the intent is recorded first.
             if !shard_split.is_slot_release_requested {
-                self.try_change_directory(&DirectoryChange::Split {
-                    group,
-                    change: SplitChange::Release { parent },
-                })
-                .await;
+                self.change_split(group, SplitChange::Release { parent }).await;
                 return Ok(format!("all its nodes have a copy of shard {parent}"));
             }
             self.submit_split_command(parent_id, kind::SPLIT_RELEASE_SLOTS, group, shard_split).await?;
@@ -126,7 +122,7 @@ impl ReconcilerRound<'_> {
             (SplitChange::Cancel, "cancelling")
         };
         tracing::warn!(shard = group, parent, action, "the new shard's copy lacks the release of its slots");
-        self.try_change_directory(&DirectoryChange::Split { group, change }).await;
+        self.change_split(group, change).await;
         Ok(format!("its copy of shard {parent} lacks the release of its slots: {action} the split"))
     }
 
@@ -136,11 +132,7 @@ impl ReconcilerRound<'_> {
             self.request_from_leader(GroupId(group), &PeerRequest::Read(ShardQuery::CopiedAt)).await?;
         let at = <[u8; 8]>::try_from(&response[..]).map(u64::from_le_bytes);
         let at = at.map_err(|_| ServeError::malformed("cannot read the new shard's origin"))?;
-        self.try_change_directory(&DirectoryChange::Split {
-            group,
-            change: SplitChange::Copied { parent, copied_parent_log_index: at },
-        })
-        .await;
+        self.change_split(group, SplitChange::Copied { parent, copied_parent_log_index: at }).await;
         Ok(format!("it starts from entry {at} of shard {parent}"))
     }
 
@@ -173,20 +165,13 @@ impl ReconcilerRound<'_> {
         shard_split: &ShardSplit,
         end: SplitOutcome,
     ) -> Result<String, ServeError> {
-        let group = shard_split.new_shard.group;
+        let (group, parent) = (shard_split.new_shard.group, GroupId(shard_split.parent_shard));
         if shard_split.is_slot_release_requested && shard_split.parent_release_log_index.is_none() {
             // A `release` command may still be in flight. Submit one first, because the parent ignores a late
             // `release` only if it has already applied one.
-            self.submit_split_command(
-                GroupId(shard_split.parent_shard),
-                kind::SPLIT_RELEASE_SLOTS,
-                group,
-                shard_split,
-            )
-            .await?;
+            self.submit_split_command(parent, kind::SPLIT_RELEASE_SLOTS, group, shard_split).await?;
         }
-        self.submit_split_command(GroupId(shard_split.parent_shard), kind::SPLIT_RESUME, group, shard_split)
-            .await?;
+        self.submit_split_command(parent, kind::SPLIT_RESUME, group, shard_split).await?;
         self.try_change_directory(&DirectoryChange::SplitDone { group }).await;
         Ok(match end {
             SplitOutcome::NewShardServing => "split completed".to_owned(),

@@ -37,8 +37,7 @@ impl DirectoryFile {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
             Err(error) => return Err(error),
         };
-        let mut bytes = vec![0; usize::try_from(file.size()?).map_err(io::Error::other)?];
-        file.read_at(&mut bytes, 0)?;
+        let bytes = file.read_all()?;
         let (members, last_member) = bytes.split_at(bytes.len().saturating_sub(CHECKSUM_MEMBER_BYTES));
         if !last_member.starts_with(CHECKSUM_PREFIX) {
             return Ok(Some(bytes));

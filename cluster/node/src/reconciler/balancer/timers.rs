@@ -111,6 +111,7 @@ impl NodeHealth {
 }
 
 /// The balancer's timers, which the directory's leader keeps between rounds.
+#[derive(Default)]
 pub(in crate::reconciler) struct BalancerTimers {
     pub(super) config: BalancerConfig,
     health_by_node: BTreeMap<u64, NodeHealth>,
@@ -148,20 +149,7 @@ struct BalancerConditions {
 
 impl BalancerTimers {
     pub(in crate::reconciler) fn new(config: BalancerConfig) -> Self {
-        Self {
-            config,
-            health_by_node: BTreeMap::new(),
-            down_since: BTreeMap::new(),
-            replica_failed_since: BTreeMap::new(),
-            last_relayed_at: BTreeMap::new(),
-            relayed_voter_lagging_since: BTreeMap::new(),
-            last_seen_conditions: None,
-            manual_placement_hold: None,
-            replica_move_attempts: BTreeMap::new(),
-            last_move_at: None,
-            replica_changes: BTreeMap::new(),
-            own_moves: BTreeMap::new(),
-        }
+        Self { config, ..Self::default() }
     }
 
     /// Updates the timers at the start of a round.
