@@ -111,6 +111,20 @@ pub enum NodeIpAssignment {
 }
 
 impl LocalClusterLayout {
+    /// Returns a plaintext layout on loopback ports that are reserved for this process.
+    ///
+    /// # Errors
+    /// Returns an error if no range of ports is free.
+    pub fn on_free_ports(node_count: u16) -> Result<Self, LocalError> {
+        let first_client_port = Self::reserve_base_port(node_count).map_err(io_error("loopback ports"))?;
+        Ok(Self {
+            node_count,
+            first_client_port,
+            is_plaintext: true,
+            ip_assignment: NodeIpAssignment::Loopback,
+        })
+    }
+
     /// Returns a base port for which every port of the layout was just free, and reserves those ports against
     /// other callers. They are below the ephemeral range, so no outgoing connection takes a node's port while
     /// the node is down.
@@ -165,18 +179,14 @@ impl LocalClusterLayout {
         if files.iter().any(|file| file.exists()) {
             return Err(LocalError::LayoutMismatch(directory.display().to_string()));
         }
-        let io_error = |reason| LocalError::Io { path: directory.display().to_string(), reason };
-        std::fs::create_dir_all(directory).map_err(|error| io_error(error.to_string()))?;
+        std::fs::create_dir_all(directory).map_err(io_error(directory))?;
         let cluster = uuid::Uuid::now_v7().simple().to_string();
         let ca = if self.is_plaintext { None } else { Some(CaDirectory::open_or_create(directory)?) };
         if let Some(ca) = &ca {
             ca.issue_client_certificate(LOCAL_ADMINISTRATOR, directory, CERTIFICATE_VALIDITY_DAYS)?;
         }
         for (index, file) in (0..self.node_count).zip(&files) {
-            let config =
-                self.build_node_config(index, &cluster).map_err(|error| io_error(error.to_string()))?;
-            let text = toml::to_string(&config).map_err(|error| io_error(error.to_string()))?;
-            write_owner_only_file(file, &text).map_err(|error| io_error(error.to_string()))?;
+            write_config(file, &self.build_node_config(index, &cluster).map_err(io_error(directory))?)?;
             if let Some(ca) = &ca {
                 ca.issue_node_certificate(&Config::read(file)?, CERTIFICATE_VALIDITY_DAYS)?;
             }
@@ -238,17 +248,14 @@ impl LocalClusterLayout {
 /// Returns an error if a configuration cannot be read or written.
 pub fn enable_browser_consoles(files: &[PathBuf], port: u16) -> Result<(), LocalError> {
     for (port, file) in (port..).zip(files) {
-        let io_error = |reason| LocalError::Io { path: file.display().to_string(), reason };
-        let text = std::fs::read_to_string(file).map_err(|error| io_error(error.to_string()))?;
-        let mut config: toml::Table =
-            text.parse().map_err(|error: toml::de::Error| io_error(error.to_string()))?;
+        let mut config = read_config_table(file)?;
         let clients = config.entry("clients").or_insert_with(|| toml::Table::new().into());
         if let Some(clients) = clients.as_table_mut()
             && !clients.contains_key("console_address")
         {
             let address = SocketAddr::from((Ipv4Addr::LOCALHOST, port));
             clients.insert("console_address".to_owned(), address.to_string().into());
-            write_owner_only_file(file, &config.to_string()).map_err(|error| io_error(error.to_string()))?;
+            write_config(file, &config)?;
         }
     }
     Ok(())
@@ -366,16 +373,14 @@ impl LocalCluster {
         command.args(command_line);
         command.arg("start").arg("--config").arg(&node.config_path).arg("--until-stdin-closes");
         command.env(WORKER_THREADS_VARIABLE, threads.to_string());
-        let io_error = |error: io::Error| LocalError::Io {
-            path: self.executable_path.display().to_string(),
-            reason: format!("cannot be started: {error}"),
-        };
+        let cannot_start =
+            |error: io::Error| io_error(&self.executable_path)(format!("cannot be started: {error}"));
         if self.suppresses_log_output {
             let log = File::options().create(true).append(true).open(node.config_path.with_extension("log"));
-            command.stderr(log.map_err(io_error)?);
+            command.stderr(log.map_err(cannot_start)?);
         }
         let started = command.stdin(Stdio::piped()).stdout(Stdio::null()).spawn();
-        node.child_process = Some(started.map_err(io_error)?);
+        node.child_process = Some(started.map_err(cannot_start)?);
         Ok(())
     }
 
@@ -424,11 +429,9 @@ impl LocalCluster {
         let process = node.child_process.as_ref().map(rustix::process::Pid::from_child);
         let sent = process.ok_or(rustix::io::Errno::SRCH);
         let sent = sent.and_then(|process| rustix::process::kill_process(process, signal));
-        let io_error = |error| LocalError::Io {
-            path: node.config_path.display().to_string(),
-            reason: format!("cannot signal the node's process: {error}"),
-        };
-        sent.map_err(io_error)
+        sent.map_err(|error| {
+            io_error(&node.config_path)(format!("cannot signal the node's process: {error}"))
+        })
     }
 
     /// Simulates the permanent loss of a node and its disk: kills it and starts an empty replacement. Returns
@@ -440,9 +443,7 @@ impl LocalCluster {
         self.kill_node(index);
         let id = 1 + self.nodes.iter().map(|node| node.config.node_id).max().unwrap_or(0);
         let node = &mut self.nodes[index];
-        let io_error =
-            |reason: String| LocalError::Io { path: node.config_path.display().to_string(), reason };
-        let port = LocalClusterLayout::reserve_base_port(1).map_err(|error| io_error(error.to_string()))?;
+        let port = LocalClusterLayout::on_free_ports(1)?.first_client_port;
         let address_at = |port_offset| SocketAddr::new(node.config.client_address.ip(), port + port_offset);
         let is_plaintext = node.config.security.plaintext;
         let config = Config {
@@ -453,9 +454,8 @@ impl LocalCluster {
             security: if is_plaintext { node.config.security.clone() } else { node_security_config(id) },
             ..node.config.clone()
         };
-        let text = toml::to_string(&config).map_err(|error| io_error(error.to_string()))?;
         let config_path = node.config_path.with_file_name(format!("node-{id}.toml"));
-        write_owner_only_file(&config_path, &text).map_err(|error| io_error(error.to_string()))?;
+        write_config(&config_path, &config)?;
         let config = Config::read(&config_path)?;
         if !is_plaintext {
             let data_directory = config_path.parent().unwrap_or(Path::new(""));
@@ -520,10 +520,7 @@ impl LocalCluster {
         let directory = first.config_path.parent().filter(|_| !first.config.security.plaintext);
         let security =
             directory.map(|directory| ClientSecurity::from_directory(directory, SHARED_NODE_DNS_NAME));
-        let security = security.transpose().map_err(|error| LocalError::Io {
-            path: first.config_path.display().to_string(),
-            reason: error.to_string(),
-        })?;
+        let security = security.transpose().map_err(io_error(&first.config_path))?;
         let options = ClientOptions { security, ..ClientOptions::default() };
         Ok(Client::new(endpoints, options)?)
     }
@@ -537,12 +534,8 @@ impl LocalCluster {
     /// # Errors
     /// Returns an error if no node responds.
     pub async fn bootstrap(&self, shards: u32) -> Result<(), LocalError> {
-        let node = |node: &LocalNode| wire::Node {
-            id: node.config.node_id,
-            peer_address: node.config.peer_address.to_string(),
-            client_address: node.config.client_address.to_string(),
-        };
-        self.bootstrap_nodes(self.nodes.iter().map(node).collect(), shards).await
+        let entry = |node: &LocalNode| node.config.node_entry().map_err(io_error(&node.config_path));
+        self.bootstrap_nodes(self.nodes.iter().map(entry).collect::<Result<_, _>>()?, shards).await
     }
 
     /// Like [`Self::bootstrap`], for some of the nodes.
@@ -578,6 +571,20 @@ impl Drop for LocalCluster {
             let _result = child.wait();
         }
     }
+}
+
+/// Returns a function that adds the path to an error.
+fn io_error<E: std::fmt::Display>(path: impl AsRef<Path>) -> impl Fn(E) -> LocalError {
+    move |error| LocalError::Io { path: path.as_ref().display().to_string(), reason: error.to_string() }
+}
+
+/// Reads a configuration as plain TOML, so that rewriting it keeps its relative paths.
+fn read_config_table(file: &Path) -> Result<toml::Table, LocalError> {
+    std::fs::read_to_string(file).map_err(io_error(file))?.parse().map_err(io_error(file))
+}
+
+fn write_config(file: &Path, config: &impl serde::Serialize) -> Result<(), LocalError> {
+    write_owner_only_file(file, &toml::to_string(config).map_err(io_error(file))?).map_err(io_error(file))
 }
 
 #[cfg(test)]

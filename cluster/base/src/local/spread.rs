@@ -4,8 +4,7 @@
 //! balanced if the number of shards is a multiple of the number of nodes; otherwise replicas are moved. Node
 //! `k` always keeps its replica of shard `k` and leads it.
 
-use super::{LocalCluster, LocalError};
-use crate::certificates::write_owner_only_file;
+use super::{LocalCluster, LocalError, io_error, read_config_table, write_config};
 use crate::config::TimingConfig;
 use fen_api::{Client, wire};
 use std::collections::BTreeMap;
@@ -26,13 +25,9 @@ pub const SHARED_CPU_TIMING: TimingConfig =
 /// Returns an error if a configuration cannot be read or written.
 pub fn write_raft_timing_config(files: &[PathBuf], timing: &TimingConfig) -> Result<(), LocalError> {
     for file in files {
-        let io_error = |reason| LocalError::Io { path: file.display().to_string(), reason };
-        let text = std::fs::read_to_string(file).map_err(|error| io_error(error.to_string()))?;
-        let mut config: toml::Table =
-            text.parse().map_err(|error: toml::de::Error| io_error(error.to_string()))?;
-        let section = toml::Table::try_from(timing).map_err(|error| io_error(error.to_string()))?;
-        config.insert("tempo".to_owned(), section.into());
-        write_owner_only_file(file, &config.to_string()).map_err(|error| io_error(error.to_string()))?;
+        let mut config = read_config_table(file)?;
+        config.insert("tempo".to_owned(), toml::Value::try_from(timing).map_err(io_error(file))?);
+        write_config(file, &config)?;
     }
     Ok(())
 }
