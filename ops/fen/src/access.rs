@@ -122,32 +122,17 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     match &arguments.command {
         Command::Issue(arguments) => issue::run(arguments, json),
         Command::Grant(grant) => {
-            let access_command = AccessCommand::Grant {
-                principal: grant.principal.clone(),
-                role: grant.role,
-                scope: grant.parse_scope()?,
-                person: grant.person.clone(),
-            };
-            let done = format!("{} now has the role {}", grant.principal, role_name(grant.role));
-            execute_and_print(
-                &grant.reach,
-                &AccessControlRequest::GrantOrRevokeRole(access_command),
-                &done,
-                json,
-            )
+            let Grant { principal, role, person, reach, .. } = grant;
+            let (principal, person, scope) = (principal.clone(), person.clone(), grant.parse_scope()?);
+            let done = format!("{principal} now has the role {}", role_name(*role));
+            let command = AccessCommand::Grant { principal, role: *role, scope, person };
+            execute_and_print(reach, &AccessControlRequest::GrantOrRevokeRole(command), &done, json)
         }
-        Command::Revoke(revoke) => {
-            let access_command =
-                AccessCommand::Revoke { principal: revoke.principal.clone(), role: revoke.role };
-            let role =
-                revoke.role.map_or("any role".to_owned(), |role| format!("the role {}", role_name(role)));
-            let done = format!("{} no longer has {role}", revoke.principal);
-            execute_and_print(
-                &revoke.reach,
-                &AccessControlRequest::GrantOrRevokeRole(access_command),
-                &done,
-                json,
-            )
+        Command::Revoke(RevokeRoleArguments { principal, role, reach }) => {
+            let command = AccessCommand::Revoke { principal: principal.clone(), role: *role };
+            let role = role.map_or("any role".to_owned(), |role| format!("the role {}", role_name(role)));
+            let done = format!("{principal} no longer has {role}");
+            execute_and_print(reach, &AccessControlRequest::GrantOrRevokeRole(command), &done, json)
         }
         Command::List(arguments) => list_grants(arguments, json),
         Command::Close(close) => execute_and_print(
@@ -261,7 +246,7 @@ fn format_grants(grants: &[Given]) -> String {
     let or_all = |list: Vec<String>| if list.is_empty() { "all".to_owned() } else { list.join(" ") };
     let limit = |scope: &Scope, amount: Option<u128>| {
         let ledger = scope.ledgers.first().copied().unwrap_or(0);
-        amount.map_or(String::new(), |amount| unsigned_money(ledger, amount))
+        amount.map_or_default(|amount| unsigned_money(ledger, amount))
     };
     let name = |principal: &Option<Principal>| principal.as_ref().map_or_default(Principal::to_string);
     Table::of(grants)

@@ -1,10 +1,9 @@
 //! `fen archive`: moves old journal segments to another location, where they remain readable.
 
-use crate::argument_error::ArgumentError;
 use crate::books::{LedgerArguments, LedgerLocation};
 use crate::connect::{self, ClusterArgs};
 use crate::errors::{ledger_stopped_failure, open_existing};
-use crate::exit::{Exit, Failure, print_result, print_stdout};
+use crate::exit::{Exit, Failure, print_result};
 use crate::print::{count, plural};
 use clap::Args;
 use fen_ledger::BusinessDate;
@@ -35,16 +34,12 @@ pub(crate) struct Arguments {
     #[command(flatten)]
     books: LedgerArguments,
     /// Move the journal segments whose records were all booked before this business date.
-    #[arg(long, value_name = "DATE", value_parser = parse_date)]
+    #[arg(long, value_name = "DATE", value_parser = crate::ids::parse_day)]
     before: Day,
     /// The directory to move them to, on any file system; on a cluster it must exist on every node, or be an s3:// URL [default: journal/archive in the
     /// data directory].
     #[arg(long, value_name = "DIR")]
     to: Option<PathBuf>,
-}
-
-fn parse_date(text: &str) -> Result<Day, ArgumentError> {
-    Day::parse(text).ok_or_else(|| ArgumentError::ArchiveDate { text: text.to_owned() })
 }
 
 /// Runs the command.
@@ -69,29 +64,16 @@ fn archive_cluster_segments(
         };
         archived.map_err(Failure::from)
     })?;
-    let mut out = String::new();
+    let (mut members, mut text) = (Vec::new(), String::new());
     for replica in &replicas {
-        let segments = plural(u64::from(replica.moved), "segment", "segments");
-        let moved = count(u64::from(replica.moved));
-        let error = if replica.fault.is_empty() {
-            String::new()
-        } else {
-            format!(", then failed: {}", replica.fault)
-        };
-        writeln!(out, "shard {}, node {}: {moved} {segments} moved{error}", replica.group, replica.node)
-            .expect("writing to a string cannot fail");
+        let (shard, node, moved) = (replica.group, replica.node, u64::from(replica.moved));
+        let fault = Some(&replica.fault).filter(|error| !error.is_empty());
+        members.push(serde_json::json!({"shard": shard, "node": node, "moved": moved, "fault": fault}));
+        let error = fault.map_or_default(|fault| format!(", then failed: {fault}"));
+        let (segments, moved) = (plural(moved, "segment", "segments"), count(moved));
+        let _infallible = writeln!(text, "shard {shard}, node {node}: {moved} {segments} moved{error}");
     }
-    if json {
-        let replica = |replica: &fen_api::wire::ReplicaArchiveResult| {
-            serde_json::json!({
-                "shard": replica.group, "node": replica.node, "moved": replica.moved,
-                "fault": Some(&replica.fault).filter(|error| !error.is_empty()),
-            })
-        };
-        let replicas: Vec<_> = replicas.iter().map(replica).collect();
-        out = format!("{}\n", serde_json::json!({ "members": replicas }));
-    }
-    print_stdout(&out)?;
+    print_result(json, &serde_json::json!({"members": members}), &text)?;
     let all_succeeded = replicas.iter().all(|replica| replica.fault.is_empty());
     Ok(if all_succeeded { Exit::Success } else { Exit::Rejected })
 }

@@ -13,8 +13,6 @@ pub(crate) enum ArgumentError {
     MessageId,
     #[error("{}", translate!("cli-common-is-not-date-like-2026-03-02", text))]
     Date { text: String },
-    #[error("{text:?} is not a date; write it as 2026-03-31")]
-    ArchiveDate { text: String },
     #[error("{}", translate!("cli-document-is-not-month-like-2026-11", text))]
     Month { text: String },
     #[error("{}", translate!("cli-gl-invalid-period-use-2026-2026-11-2026", text))]

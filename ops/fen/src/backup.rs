@@ -49,7 +49,6 @@ read or written."
 )]
 pub(crate) struct BackupArguments {
     /// The directory for the backup; it may have earlier ones of this ledger.
-    #[arg(value_name = "FOLDER")]
     folder: PathBuf,
     /// The ledger's data directory.
     #[arg(long, value_name = "DIR")]

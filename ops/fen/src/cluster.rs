@@ -95,7 +95,6 @@ struct ClusterStatusArguments {
 The cluster finishes the change even if the command is interrupted. The command can be repeated.")]
 struct AddNodeArguments {
     /// The new node's configuration file, with the cluster's id and a node id that was never used.
-    #[arg(value_name = "CONFIG")]
     config: PathBuf,
     #[command(flatten)]
     watch: ClusterChangeArguments,
@@ -113,7 +112,6 @@ struct ReplaceNodeArguments {
     #[arg(long)]
     lost: u64,
     /// The new node's configuration file, with a node id that was never used. It may have the lost node's addresses.
-    #[arg(value_name = "CONFIG")]
     config: PathBuf,
     #[command(flatten)]
     watch: ClusterChangeArguments,
@@ -172,7 +170,6 @@ struct RemoveNodeArguments {
 The node must be running at the new address, with its old data.")]
 struct MoveNodeArguments {
     /// The node's configuration file, with the new addresses.
-    #[arg(value_name = "CONFIG")]
     config: PathBuf,
     #[command(flatten)]
     watch: ClusterChangeArguments,

@@ -1,5 +1,5 @@
-//! How commands connect to a cluster: the addresses of some of its nodes, and the caller's certificates or
-//! token.
+//! How commands connect to a cluster: the addresses of some of its nodes, the caller's certificates or token, and
+//! the runtime that runs the calls.
 
 use crate::exit::Failure;
 use clap::Args;
@@ -7,6 +7,7 @@ use fen_api::{Client, ClientError, ClientOptions, ClientSecurity, Token};
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 use std::time::Duration;
+use tokio::signal::unix::{Signal, SignalKind, signal};
 
 /// The file specified by `--token`, used for every connection of this process.
 static TOKEN_FILE: OnceLock<PathBuf> = OnceLock::new();
@@ -100,19 +101,14 @@ impl ClusterArgs {
 
     /// Creates a client that authenticates with its certificate only, even if a token was given.
     pub(crate) fn client_without_token(&self) -> Result<Client, Failure> {
-        let security = self
-            .certificates
-            .as_deref()
-            .map(|dir| ClientSecurity::from_tls_directory(dir, fen_net::SHARED_NODE_DNS_NAME, false))
-            .transpose();
-        let security = security.map_err(|error| Failure::unreachable(error.to_string()))?;
+        let security = self.read_security(false).map_err(|error| Failure::unreachable(error.to_string()))?;
         let options = ClientOptions { security, ..ClientOptions::default() }.with_timeout(DEFAULT_TIMEOUT);
         Client::new(&self.endpoint, options).map_err(Failure::from)
     }
 
     /// Returns options for work that must survive leader changes and node restarts.
     pub(crate) fn options_for_long_job(&self) -> Result<ClientOptions, Failure> {
-        let security = self.certificates.as_deref().map(load_security).transpose()?;
+        let security = self.load_security()?;
         Ok(ClientOptions::new(LONG_JOB_TIMEOUT, LONG_JOB_ATTEMPT_TIMEOUT, security))
     }
 
@@ -132,13 +128,23 @@ impl ClusterArgs {
         self.endpoint.join(",")
     }
 
+    /// Reads the certificates, if there are any. With a token, only the CA's is required.
+    fn read_security(&self, has_token: bool) -> Result<Option<ClientSecurity>, impl std::fmt::Display> {
+        let read = |dir| ClientSecurity::from_tls_directory(dir, fen_net::SHARED_NODE_DNS_NAME, has_token);
+        self.certificates().map(read).transpose()
+    }
+
+    fn load_security(&self) -> Result<Option<ClientSecurity>, Failure> {
+        let help = text!("cli-connect-specify-directory-that-contains-authority-pem");
+        let security = self.read_security(load_bearer_token()?.is_some());
+        security.map_err(|error| Failure::unreachable(error.to_string()).with_help(help))
+    }
+
     /// Creates a client for one node with a short timeout, to check quickly whether it responds.
     pub(crate) fn probe_client(&self, address: &str) -> Result<Client, ClientError> {
         let token = load_bearer_token()?;
-        let security = self.certificates.as_deref().map(|dir| {
-            ClientSecurity::from_tls_directory(dir, fen_net::SHARED_NODE_DNS_NAME, token.is_some())
-        });
-        let security = security.transpose().map_err(|error| ClientError::Setup(error.to_string()))?;
+        let security =
+            self.read_security(token.is_some()).map_err(|error| ClientError::Setup(error.to_string()))?;
         let options = ClientOptions::new(PROBE_TIMEOUT, PROBE_TIMEOUT, security);
         Client::with_token(token, &[address.to_owned()], options)
     }
@@ -150,19 +156,11 @@ impl ClusterArgs {
 
     /// Returns client options with the given timeout, for slow calls.
     pub(crate) fn options_with_timeout(&self, timeout: Duration) -> Result<ClientOptions, Failure> {
-        let security = self.certificates.as_deref().map(load_security).transpose()?;
+        let security = self.load_security()?;
         let attempt_timeout =
             if timeout > DEFAULT_TIMEOUT { timeout / 2 } else { ClientOptions::default().attempt };
         Ok(ClientOptions::new(timeout, attempt_timeout, security))
     }
-}
-
-fn load_security(dir: &Path) -> Result<ClientSecurity, Failure> {
-    let has_token = load_bearer_token()?.is_some();
-    ClientSecurity::from_tls_directory(dir, fen_net::SHARED_NODE_DNS_NAME, has_token).map_err(|error| {
-        Failure::unreachable(error.to_string())
-            .with_help(text!("cli-connect-specify-directory-that-contains-authority-pem"))
-    })
 }
 
 /// Converts a client error to a command failure.
@@ -193,4 +191,23 @@ pub(crate) fn create_runtime() -> Result<tokio::runtime::Runtime, Failure> {
 /// Runs a future to completion on a new runtime.
 pub(crate) fn block_on<T>(work: impl Future<Output = Result<T, Failure>>) -> Result<T, Failure> {
     create_runtime()?.block_on(work)
+}
+
+/// Installs a handler for a signal.
+pub(crate) fn listen_for(kind: SignalKind) -> Result<Signal, Failure> {
+    signal(kind).map_err(|error| Failure::unreachable(format!("cannot install signal handlers: {error}")))
+}
+
+/// Runs `work` until a stop signal arrives. Handlers are installed first, because a script's background job
+/// loses an interrupt that has no handler.
+pub(crate) async fn run_until_stop_signal(
+    work: impl Future<Output = Result<(), Failure>>,
+) -> Result<(), Failure> {
+    let mut terminated = listen_for(SignalKind::terminate())?;
+    let mut interrupted = listen_for(SignalKind::interrupt())?;
+    tokio::select! {
+        _signal = terminated.recv() => Ok(()),
+        _signal = interrupted.recv() => Ok(()),
+        result = work => result,
+    }
 }

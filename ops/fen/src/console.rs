@@ -2,9 +2,9 @@
 //! a local data directory, it serves the console itself.
 
 use crate::access::{send_request, unexpected_reply};
-use crate::connect::{ClusterArgs, block_on};
+use crate::connect::{ClusterArgs, block_on, run_until_stop_signal};
 use crate::errors::open_existing;
-use crate::exit::{Exit, Failure, print_stdout};
+use crate::exit::{Exit, Failure, print_result, print_stdout};
 use clap::Args;
 use fen_access::request::{AccessControlRequest, AccessReply};
 use fen_api::Client;
@@ -15,7 +15,6 @@ use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use tokio::net::TcpListener;
-use tokio::signal::unix::{SignalKind, signal};
 
 /// Open the web console: print a link that logs in one browser.
 #[derive(Args, Debug)]
@@ -43,9 +42,7 @@ pub(crate) struct Arguments {
 
 /// Runs the command.
 pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
-    let print_url = |url: &str| {
-        print_stdout(&if json { format!("{}\n", json!({"url": url})) } else { format!("{url}\n") })
-    };
+    let print_url = |url: &str| print_result(json, &json!({"url": url}), &format!("{url}\n")).map(drop);
     if let Some(directory) = &arguments.data {
         block_on(serve(directory, arguments.port, json, print_url))?;
     } else {
@@ -84,17 +81,10 @@ async fn serve(
             "Open the link in a browser on this machine; it works once. Press Ctrl-C to stop the console.\n",
         )?;
     }
-    let listen = |kind| signal(kind).map_err(|error| Failure::unreachable(format!("signals: {error}")));
-    let (mut terminated, mut interrupted) =
-        (listen(SignalKind::terminate())?, listen(SignalKind::interrupt())?);
     let customers = Arc::new(CustomerStore::new(directory.join("customers"), 0));
     let host = EmbeddedHost::new(ledger)
         .with_files_directory(directory.join("batches"))
         .with_customer_file(customers);
     let router = fen_console::routes(Arc::new(host), logins);
-    tokio::select! {
-        never = fen_console::serve(listener, router) => match never {},
-        _signal = terminated.recv() => Ok(()),
-        _signal = interrupted.recv() => Ok(()),
-    }
+    run_until_stop_signal(async { match fen_console::serve(listener, router).await {} }).await
 }

@@ -1,9 +1,8 @@
 //! `fen cost`: the core ledger's hardware cost per account and year. The calculation is in `fen-loadgen`.
 
-use crate::exit::{Exit, Failure, print_stdout};
+use crate::exit::{Exit, Failure, print_json, print_text};
 use crate::print::Table;
 use clap::Args;
-use fen_loadgen::RunReport;
 use fen_loadgen::aging::AgingReport;
 use fen_loadgen::capacity::{CapacityModel, LinearShardCost, MeanAndRange};
 use fen_loadgen::charts::format_compact_number;
@@ -19,7 +18,6 @@ use fen_loadgen::scale::ScaleReport;
 use fen_loadgen::sizing::{ResourcesForPaymentVolume, calculate_sizing};
 use serde::Serialize;
 use std::collections::BTreeSet;
-use std::fmt::Write as _;
 use std::path::PathBuf;
 
 /// The known cost of a digital bank's core system, in yuan per account and year.
@@ -99,15 +97,13 @@ struct CostJson<'a> {
 
 /// Runs the command.
 pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
-    let reports: Result<Vec<RunReport>, _> = arguments.run.iter().map(|path| read_report(path)).collect();
-    let reports = reports?;
+    let reports = arguments.run.iter().map(|path| read_report(path)).collect::<Result<Vec<_>, _>>()?;
     let mut prices = read_prices(&arguments.prices)?;
     if let Some(percent) = arguments.cross_shard {
         prices.usage.cross_shard_share = f64::from(percent) / 100.0;
     }
     if let Some(path) = &arguments.scale {
-        let adopted = ScaleReport::read(path).and_then(|report| report.set_cpu_factors(&mut prices.usage));
-        adopted?;
+        ScaleReport::read(path)?.set_cpu_factors(&mut prices.usage)?;
     }
     let capacity = CapacityModel::fit_to_reports(&reports)?;
     let (cost, scales) = (calculate_cost(&capacity, &prices), costs_by_bank_size(&capacity, &prices));
@@ -130,19 +126,15 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
             commit,
             excluded_costs: EXCLUDED_COSTS,
         };
-        let line = serde_json::to_string(&output)
-            .map_err(|error| Failure::rejected(format!("cannot serialise the cost as JSON: {error}")))?;
-        print_stdout(&(line + "\n"))?;
-    } else {
-        let mut page = format_summary(&prices, &cost, commit);
-        page.extend(with_loans.iter().map(|lending| format_lending_cost(&prices, lending)));
-        page.push_str(&format_capacity_model(&capacity));
-        page.push_str(&format_bottlenecks_by_bank_size(&scales));
-        page.push_str(&format_capacity_plan(&plans));
-        page.push_str(&format_assumptions(&assumptions));
-        print_stdout(&page)?;
+        return print_json(&output);
     }
-    Ok(Exit::Success)
+    let mut page = format_summary(&prices, &cost, commit);
+    page.extend(with_loans.iter().map(|lending| format_lending_cost(&prices, lending)));
+    page.push_str(&format_capacity_model(&capacity));
+    page.push_str(&format_bottlenecks_by_bank_size(&scales));
+    page.push_str(&format_capacity_plan(&plans));
+    page.push_str(&format_assumptions(&assumptions));
+    print_text(&page)
 }
 
 fn lending_cost(
@@ -152,9 +144,9 @@ fn lending_cost(
 ) -> Result<Option<LendingCost>, Failure> {
     let Some(path) = &arguments.aging else { return Ok(None) };
     let open_loans_per_account = f64::from(arguments.open_loans) / 100.0;
-    let load = AgingReport::read(path)
-        .and_then(|report| report.extra_resources_per_account(open_loans_per_account, &prices.usage));
-    let extra_resources_per_account = load?;
+    let report = AgingReport::read(path)?;
+    let extra_resources_per_account =
+        report.extra_resources_per_account(open_loans_per_account, &prices.usage)?;
     let cost = calculate_cost_with_extra_resources(capacity, prices, &extra_resources_per_account);
     Ok(Some(LendingCost {
         open_loans_per_account,
@@ -205,9 +197,9 @@ fn format_yuan(value: f64) -> String {
 }
 
 fn format_summary(prices: &Prices, cost: &CostEstimate, commit: &str) -> String {
-    let mut out = format!(
+    let headline = format!(
         "The core ledger's hardware: {} yuan per account and year\n  nodes {}, additional disk {}, \
-         network {}\n\n",
+         network {}\n",
         format_yuan(cost.yuan_per_account_year),
         format_yuan(cost.nodes_yuan),
         format_yuan(cost.disk_yuan),
@@ -239,10 +231,7 @@ fn format_summary(prices: &Prices, cost: &CostEstimate, commit: &str) -> String 
         format!("prices: {} ({})", prices.source, prices.date),
         format!("measured: commit {commit}"),
     ];
-    for line in lines {
-        let _infallible = writeln!(out, "  {line}");
-    }
-    out
+    format!("{headline}\n  {}\n", lines.join("\n  "))
 }
 
 /// Formats the capacity model, one line per metric.
@@ -326,11 +315,6 @@ fn format_assumptions(assumptions: &[InputSensitivity]) -> String {
         .text("assumption", |assumption| assumption.name)
         .number("value", |assumption| format_compact_number(assumption.value))
         .number("yuan, if doubled", |assumption| format_yuan(assumption.cost_if_doubled));
-    let mut out = "\nAssumptions, and the result if each were doubled\n".to_owned();
-    out.push_str(&table.render());
-    out.push_str("\nNot included\n");
-    for layer in EXCLUDED_COSTS {
-        let _infallible = writeln!(out, "  {layer}");
-    }
-    out
+    let (table, excluded) = (table.render(), EXCLUDED_COSTS.join("\n  "));
+    format!("\nAssumptions, and the result if each were doubled\n{table}\nNot included\n  {excluded}\n")
 }

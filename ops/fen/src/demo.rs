@@ -11,8 +11,8 @@ mod earmarking;
 mod load;
 mod sample_bank;
 
-use crate::connect::block_on;
-use crate::dev::{console_link, run_until_stop_signal, supervise_nodes};
+use crate::connect::{block_on, run_until_stop_signal};
+use crate::dev::{console_link, supervise_nodes};
 use crate::errors::{ledger_stopped_failure, open};
 use crate::exit::{Exit, Failure, print_json, print_result, print_stdout};
 use crate::print;

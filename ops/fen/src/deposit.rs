@@ -5,7 +5,7 @@ use crate::exit::{Exit, Failure, print_json, print_stdout};
 use crate::ids::parse_id_or_iban;
 use crate::order::{
     AccountArguments, CommandOutcome, accept, format_money, next_step, parse_amount, print_outcome,
-    require_account, require_success, submit_account_action, view_hint,
+    require_account, require_success, run_account_action, view_hint,
 };
 use crate::print;
 use clap::{Args, Subcommand};
@@ -133,21 +133,14 @@ struct SweepArguments {
 fn set_or_end_sweep(request: &SweepArguments, json: bool) -> Result<Exit, Failure> {
     let connection = request.books.open()?;
     let name = print::format_id(request.account);
-    let ids = [("account_id", request.account)];
     let Some(to) = request.to else {
-        let outcome = submit_account_action(connection.as_ref(), request.account, AgreementAction::EndSweep)?;
-        return print_outcome(
-            &outcome,
-            &ids,
-            &translate!("cli-deposit-account-is-no-longer-swept", account = name),
-            json,
-        );
+        let message = translate!("cli-deposit-account-is-no-longer-swept", account = name);
+        return run_account_action(&*connection, request.account, AgreementAction::EndSweep, &message, json);
     };
     let ledger = require_account(connection.as_ref(), request.account)?.ledger.get();
     let parse = |text: Option<&str>| text.map(|text| parse_amount(text, ledger).map(Amount::new)).transpose();
     let (ceiling, floor) = (parse(request.ceiling.as_deref())?, parse(request.floor.as_deref())?);
     let action = AgreementAction::SetSweep(sweep::Sweep { to: AccountId::new(to), ceiling, floor });
-    let outcome = submit_account_action(connection.as_ref(), request.account, action)?;
     let (sum, to) = (|amount: Amount| format_money(ledger, amount.get()), print::format_id(to));
     let message_parts = [
         ceiling.map(|ceiling| {
@@ -167,7 +160,7 @@ fn set_or_end_sweep(request: &SweepArguments, json: bool) -> Result<Exit, Failur
         account = name,
         message_parts = message_parts.join(text!("cli-common-list-separator"))
     );
-    print_outcome(&outcome, &ids, &message_parts, json)
+    run_account_action(&*connection, request.account, action, &message_parts, json)
 }
 
 /// Runs the command.
@@ -188,18 +181,11 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
             )
         }
         DepositCommand::Close(AccountArguments { account, books }) => {
-            let connection = books.open()?;
-            let outcome =
-                submit_account_action(connection.as_ref(), *account, AgreementAction::CloseDeposit)?;
             let name = print::format_id(*account);
             let next =
                 next_step(text!("cli-deposit-to-see-what-was-posted"), &format!("statement {name}"), books);
-            print_outcome(
-                &outcome,
-                &[("account_id", *account)],
-                &translate!("cli-deposit-account-no-longer-earns-interest", account = name, next),
-                json,
-            )
+            let message = translate!("cli-deposit-account-no-longer-earns-interest", account = name, next);
+            run_account_action(&*books.open()?, *account, AgreementAction::CloseDeposit, &message, json)
         }
         DepositCommand::Value { account, transfer, on, books } => {
             let outcome = accept(agreement::set_value_date(
@@ -214,11 +200,9 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         }
         DepositCommand::Sweep(request) => set_or_end_sweep(request, json),
         DepositCommand::Reactivate(AccountArguments { account, books }) => {
-            let connection = books.open()?;
-            let outcome = submit_account_action(connection.as_ref(), *account, AgreementAction::Reactivate)?;
             let message =
                 translate!("cli-deposit-account-is-active-again", account = print::format_id(*account));
-            print_outcome(&outcome, &[("account_id", *account)], &message, json)
+            run_account_action(&*books.open()?, *account, AgreementAction::Reactivate, &message, json)
         }
         DepositCommand::Interest(request) => request.run(json),
         DepositCommand::Show(AccountArguments { account, books }) => {

@@ -6,16 +6,15 @@
 
 mod memory;
 
-use crate::connect::{ClusterArgs, block_on};
-use crate::exit::{Exit, Failure, print_stdout};
+use crate::connect::{ClusterArgs, block_on, run_until_stop_signal};
+use crate::exit::{Exit, Failure, current_program, print_stdout};
 use clap::Args;
 use fen_cluster::local::{
-    LocalCluster, LocalClusterLayout, LocalError, NodeIpAssignment, SHARED_CPU_TIMING,
-    enable_browser_consoles, write_raft_timing_config,
+    LocalCluster, LocalClusterLayout, NodeIpAssignment, SHARED_CPU_TIMING, enable_browser_consoles,
+    write_raft_timing_config,
 };
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
-use tokio::signal::unix::{SignalKind, signal};
 
 /// Offset from the client ports to the console ports, which browsers use without a certificate.
 pub(crate) const CONSOLE_PORT_OFFSET: u16 = 300;
@@ -64,8 +63,7 @@ pub(crate) struct Arguments {
 /// Runs the command.
 pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let port = match arguments.port {
-        0 => LocalClusterLayout::reserve_base_port(arguments.nodes)
-            .map_err(|error| Failure::unreachable(format!("cannot find a free port: {error}")))?,
+        0 => LocalClusterLayout::on_free_ports(arguments.nodes)?.first_client_port,
         port => port,
     };
     if arguments.memory { memory::run(port, arguments.shards, json) } else { run_processes(arguments, port) }
@@ -80,26 +78,19 @@ fn run_processes(arguments: &Arguments, port: u16) -> Result<Exit, Failure> {
         is_plaintext,
         ip_assignment: NodeIpAssignment::Loopback,
     }
-    .ensure_config_files(&arguments.data)
-    .map_err(local_cluster_failure)?;
-    let program = std::env::current_exe()
-        .map_err(|error| Failure::unreachable(format!("cannot locate this executable: {error}")))?;
+    .ensure_config_files(&arguments.data)?;
     if !is_plaintext {
-        enable_browser_consoles(&files, port.saturating_add(CONSOLE_PORT_OFFSET))
-            .map_err(local_cluster_failure)?;
+        enable_browser_consoles(&files, port.saturating_add(CONSOLE_PORT_OFFSET))?;
     }
     if is_new && nodes > DEFAULT_RAFT_TIMEOUTS_NODES_MAX {
-        write_raft_timing_config(&files, &SHARED_CPU_TIMING).map_err(local_cluster_failure)?;
+        write_raft_timing_config(&files, &SHARED_CPU_TIMING)?;
     }
-    let mut cluster = LocalCluster::start(&program, &files).map_err(local_cluster_failure)?;
+    let mut cluster = LocalCluster::start(&current_program()?, &files)?;
     block_on(run_until_stop_signal(async {
-        cluster.bootstrap(arguments.shards).await.map_err(local_cluster_failure)?;
+        cluster.bootstrap(arguments.shards).await?;
         if is_new
             && arguments.shards > 1
-            && !cluster
-                .spread_replicas_and_leaders(arguments.shards, INITIAL_REBALANCE_TIMEOUT)
-                .await
-                .map_err(local_cluster_failure)?
+            && !cluster.spread_replicas_and_leaders(arguments.shards, INITIAL_REBALANCE_TIMEOUT).await?
         {
             eprintln!("fen: the shards are not yet spread evenly; see `fen cluster status`");
         }
@@ -146,33 +137,6 @@ pub(crate) async fn console_link(
     crate::console::login_link(&reach.client_without_token()?).await
 }
 
-fn local_cluster_failure(error: LocalError) -> Failure {
-    match error {
-        LocalError::LayoutMismatch(_) | LocalError::SecurityMismatch { .. } | LocalError::Config(_) => {
-            Failure::usage(error)
-        }
-        LocalError::Io { .. } | LocalError::Certificates(_) => Failure::unreachable(error.to_string()),
-        LocalError::Client(error) => Failure::from(error),
-    }
-}
-
-/// Runs `work` until a stop signal arrives. Handlers are installed first, because a script's background job
-/// loses an interrupt that has no handler.
-pub(crate) async fn run_until_stop_signal(
-    work: impl Future<Output = Result<(), Failure>>,
-) -> Result<(), Failure> {
-    let listen = |kind| {
-        signal(kind).map_err(|error| Failure::unreachable(format!("cannot install signal handlers: {error}")))
-    };
-    let (mut terminated, mut interrupted) =
-        (listen(SignalKind::terminate())?, listen(SignalKind::interrupt())?);
-    tokio::select! {
-        _signal = terminated.recv() => Ok(()),
-        _signal = interrupted.recv() => Ok(()),
-        result = work => result,
-    }
-}
-
 /// Restarts nodes that exit, indefinitely.
 pub(crate) async fn supervise_nodes(cluster: &mut LocalCluster) -> Result<(), Failure> {
     let mut down_since: Vec<Option<Instant>> = vec![None; cluster.node_count()];
@@ -184,7 +148,7 @@ pub(crate) async fn supervise_nodes(cluster: &mut LocalCluster) -> Result<(), Fa
                 print_stdout(&format!("{} exited ({status}); restarting it\n", file.display()))?;
                 *down_since = Some(Instant::now());
             } else if down_since.is_some_and(|since| since.elapsed() >= RESTART_DELAY) {
-                cluster.start_node(index).map_err(local_cluster_failure)?;
+                cluster.start_node(index)?;
                 *down_since = None;
                 let (_, process, file, _) = cluster.node_details(index);
                 print_stdout(&format!("{} is process {}\n", file.display(), process.unwrap_or_default()))?;

@@ -1,8 +1,9 @@
 //! Converts I/O, storage and connection errors to command failures.
 
-use crate::exit::Failure;
+use crate::exit::{Failure, file_failure};
 use crate::i18n;
 use fen_cluster::certificates::CertificateError;
+use fen_cluster::local::LocalError;
 use fen_connection::{ConnectionError, ErrorCode};
 use fen_import::{ImportError, ImportErrorCause};
 use fen_ledger::{InvalidRequest, Ledger, LedgerError};
@@ -19,8 +20,8 @@ const NODE_DIRECTORY_ENTRIES: [&str; 4] = ["shards", "journal", "log", "checkpoi
 pub(crate) fn open(directory: &Path) -> Result<Ledger, Failure> {
     let has = |name: &str| directory.join(name).exists();
     if !has(LEDGER_MARKER_FILE) && NODE_DIRECTORY_ENTRIES.into_iter().any(has) {
-        return not_a_ledger_error(directory, text!("cli-common-is-node-data-directory"))
-            .map_err(|failure| failure.with_help(text!("cli-common-connect-to-node-instead")));
+        let failure = file_failure(directory)(text!("cli-common-is-node-data-directory"));
+        return Err(failure.with_help(text!("cli-common-connect-to-node-instead")));
     }
     Ledger::open(directory).map_err(|error| {
         let message = match unusable_directory(directory) {
@@ -73,19 +74,15 @@ pub(crate) fn open_existing(directory: &Path) -> Result<Ledger, Failure> {
     open(directory)
 }
 
-fn not_a_ledger_error<T>(directory: &Path, reason: &str) -> Result<T, Failure> {
-    Err(Failure::unreachable(format!("{}: {reason}", directory.display())))
-}
-
 /// Checks that a directory holds a ledger. Opening would create one, which read-only commands must not do.
 fn require_ledger(directory: &Path) -> Result<(), Failure> {
     let is_ledger = std::fs::read_dir(directory).map(|_| directory.join(LEDGER_MARKER_FILE).exists());
-    let found = match is_ledger {
-        Err(error) => not_a_ledger_error(directory, &translate!("cli-common-cannot-be-read", error)),
-        Ok(false) => not_a_ledger_error(directory, text!("cli-common-does-not-contain-ledger")),
-        Ok(true) => Ok(()),
+    let reason = match is_ledger {
+        Err(error) => translate!("cli-common-cannot-be-read", error),
+        Ok(false) => translate!("cli-common-does-not-contain-ledger"),
+        Ok(true) => return Ok(()),
     };
-    found.map_err(|failure| failure.with_help(text!("cli-common-specify-ledger-data-directory")))
+    Err(file_failure(directory)(reason).with_help(text!("cli-common-specify-ledger-data-directory")))
 }
 
 /// Converts a CA error to a command failure.
@@ -197,6 +194,18 @@ impl From<CommandError> for Failure {
             CommandError::Ledger(error) => error.into(),
             CommandError::InvalidField { .. } => Self::rejected(error.to_string()),
             CommandError::InvalidResponse(_) => Self::unreachable(error.to_string()),
+        }
+    }
+}
+
+impl From<LocalError> for Failure {
+    fn from(error: LocalError) -> Self {
+        match error {
+            LocalError::LayoutMismatch(_) | LocalError::SecurityMismatch { .. } | LocalError::Config(_) => {
+                Self::usage(error)
+            }
+            LocalError::Io { .. } | LocalError::Certificates(_) => Self::unreachable(error.to_string()),
+            LocalError::Client(error) => error.into(),
         }
     }
 }

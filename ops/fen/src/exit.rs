@@ -11,30 +11,18 @@ use std::sync::atomic::{AtomicBool, Ordering};
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Exit {
     /// The command succeeded and found no problems.
-    Success,
+    Success = 0,
     /// The input was rejected, or a problem was found.
-    Rejected,
+    Rejected = 1,
     /// The command was invoked incorrectly.
-    Usage,
+    Usage = 2,
     /// A required resource cannot be reached or opened.
-    Unreachable,
-}
-
-impl Exit {
-    /// Returns the process exit code.
-    pub(crate) fn code(self) -> u8 {
-        match self {
-            Self::Success => 0,
-            Self::Rejected => 1,
-            Self::Usage => 2,
-            Self::Unreachable => 3,
-        }
-    }
+    Unreachable = 3,
 }
 
 impl From<Exit> for ExitCode {
     fn from(exit: Exit) -> Self {
-        ExitCode::from(exit.code())
+        ExitCode::from(exit as u8)
     }
 }
 
@@ -312,4 +300,10 @@ pub(crate) fn print_stderr(message: fmt::Arguments<'_>) {
 /// Returns the conversion for errors in reading or writing a file.
 pub(crate) fn file_failure<E: fmt::Display>(path: &std::path::Path) -> impl Fn(E) -> Failure + Copy {
     move |error| Failure::unreachable(format!("{}: {error}", path.display()))
+}
+
+/// Returns the path of this executable, for starting further processes of it.
+pub(crate) fn current_program() -> Result<std::path::PathBuf, Failure> {
+    std::env::current_exe()
+        .map_err(|error| Failure::unreachable(format!("cannot locate this executable: {error}")))
 }

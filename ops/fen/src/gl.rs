@@ -155,15 +155,22 @@ fn format_money_ungrouped(ledger: u32, total: Total) -> String {
     total.get().map_or_else(|| total.to_string(), |minor| fen_payments::values::format_money(minor, ledger))
 }
 
-/// Returns a net balance with its sign, which is a minus unless the balance is on `normal_side`.
-fn signed_balance(sum: &DebitsAndCredits, normal_side: PostingSide) -> (&'static str, Total) {
+/// Formats a net balance in minor units, with a minus unless it is on `normal_side`.
+fn minor_net_balance(sum: &DebitsAndCredits, normal_side: PostingSide) -> String {
     let (side, amount) = sum.net_balance();
-    (if side == normal_side || sum.is_balanced() { "" } else { "-" }, amount)
+    if side == normal_side || sum.is_balanced() { amount.to_string() } else { format!("-{amount}") }
 }
 
-/// Returns a balance signed by its account kind's normal side.
-fn normal_side_balance(kind: AccountKind, sum: &DebitsAndCredits) -> (&'static str, Total) {
-    signed_balance(sum, if kind.is_debit() { PostingSide::Debit } else { PostingSide::Credit })
+/// Formats a net balance in major units, with a minus unless it is on `normal_side`.
+fn format_net_balance(ledger: u32, sum: &DebitsAndCredits, normal_side: PostingSide) -> String {
+    let (side, amount) = sum.net_balance();
+    let amount = crate::print::format_total(ledger, amount);
+    if side == normal_side || sum.is_balanced() { amount } else { format!("-{amount}") }
+}
+
+/// Returns the side on which an account of this kind normally has its balance.
+fn normal_side(kind: AccountKind) -> PostingSide {
+    if kind.is_debit() { PostingSide::Debit } else { PostingSide::Credit }
 }
 
 /// Runs the command.

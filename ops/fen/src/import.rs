@@ -96,14 +96,15 @@ impl Arguments {
 
     /// Opens the target ledger for this many rows. A large dry run uses a temporary directory, which is also
     /// returned.
-    fn open_target_for_row_count(&self, rows: u64) -> Result<(ImportTarget, Option<TempDir>), Failure> {
+    fn open_target_for_row_count(&self, rows: u64) -> Result<(Option<TempDir>, ImportTarget), Failure> {
         if !self.books.is_missing() || rows <= ROWS_IN_MEMORY_MAX {
-            return Ok((self.open_import_target()?, None));
+            return Ok((None, self.open_import_target()?));
         }
         let temp_directory = tempfile::tempdir().map_err(|error| {
             Failure::unreachable(format!("cannot create a temporary directory for the dry run: {error}"))
         })?;
-        Ok((ImportTarget(Arc::new(open(temp_directory.path())?)), Some(temp_directory)))
+        let target = ImportTarget(Arc::new(open(temp_directory.path())?));
+        Ok((Some(temp_directory), target))
     }
 }
 
@@ -204,10 +205,7 @@ fn import_files(arguments: &Arguments, original_name: Option<&Path>, json: bool)
 
     let cluster_address = cluster_args(&arguments.books);
     // The ledger must be closed before its directory is removed.
-    let (_dry_run_directory, ledger) = {
-        let (ledger, temp_directory) = arguments.open_target_for_row_count(checked.row_count())?;
-        (temp_directory, ledger)
-    };
+    let (_dry_run_directory, ledger) = arguments.open_target_for_row_count(checked.row_count())?;
     let location = arguments.books.data.as_ref().map(|directory| directory.display().to_string());
     let location = location
         .or_else(|| Some(cluster_address.format_addresses()).filter(|addresses| !addresses.is_empty()));

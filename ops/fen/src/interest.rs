@@ -8,13 +8,12 @@ use crate::exit::{Exit, Failure, print_text};
 use crate::i18n;
 use crate::interest_breakdown::{self, format_major_units};
 use crate::print::{self, Table};
-use crate::schedule::read_terms;
+use crate::schedule::{invalid_terms, read_terms};
 use clap::Args;
 use fen_deposits::{DepositStatus, Interest, interest};
-use fen_json::{FieldError, deposits, parse};
+use fen_json::{deposits, parse};
 use fen_terms::Currency;
 use serde_json::Value;
-use std::fmt::Write as _;
 
 /// Calculate a deposit's interest postings from terms and movements, read as JSON.
 #[derive(Args, Debug)]
@@ -58,7 +57,9 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
         Failure::rejected(translate!("cli-common-terms-are", malformed = malformed.display_with_line(&text)))
             .with_help(text!("cli-interest-fen-interest-help-shows-terms"))
     })?;
-    let (deposit, currency) = deposits::parse_deposit(&json).map_err(|invalid| invalid_terms(&invalid))?;
+    let (deposit, currency) = deposits::parse_deposit(&json).map_err(|invalid| {
+        invalid_terms(&invalid, text!("cli-interest-fen-interest-help-names-every-field"))
+    })?;
     let rejected = |status: DepositStatus| {
         Failure::rejected(format!("{}: {status}", status.field()))
             .with_status(status.name())
@@ -87,32 +88,18 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
     print_text(&json_line(&earned, currency, arguments.breakdown.then_some(detail)))
 }
 
-fn invalid_terms(invalid: &FieldError) -> Failure {
-    let location = if invalid.field.is_empty() { text!("cli-common-terms") } else { invalid.field.as_str() };
-    Failure::rejected(format!("{location}: {}", invalid.reason))
-        .with_help(text!("cli-interest-fen-interest-help-names-every-field"))
-}
-
 fn json_line(earned: &Interest, currency: Currency, details: Option<Vec<Value>>) -> String {
-    let mut out = String::from("{\"postings\":[");
-    write_result(&mut out, earned, currency).expect("writing to a string cannot fail");
-    let details = details.map(|values| format!(",\"reckoned\":{}", Value::Array(values)));
-    out + &details.unwrap_or_default() + "}\n"
-}
-
-fn write_result(out: &mut String, earned: &Interest, currency: Currency) -> std::fmt::Result {
-    for (index, line) in earned.postings.iter().enumerate() {
-        let comma = if index > 0 { "," } else { "" };
-        let amount = format_major_units(line.amount, currency);
-        write!(out, "{comma}{{\"on\":\"{}\",\"what\":\"{}\",\"amount\":\"{amount}\"}}", line.on, line.what)?;
-    }
-    let annual_yield =
-        earned.annual_yield.map_or_else(|| "null".to_owned(), |yield_rate| format!("\"{yield_rate}\""));
-    write!(
-        out,
-        "],\"total_interest\":\"{}\",\"balance\":\"{}\",\"annual_yield\":{annual_yield}",
-        format_major_units(earned.total_interest, currency),
-        format_major_units(earned.balance, currency)
+    let amount = |minor| format_major_units(minor, currency);
+    let postings = earned.postings.iter().map(|line| {
+        format!(r#"{{"on":"{}","what":"{}","amount":"{}"}}"#, line.on, line.what, amount(line.amount))
+    });
+    let postings = postings.collect::<Vec<_>>().join(",");
+    let (total, balance) = (amount(earned.total_interest), amount(earned.balance));
+    let annual_yield = Value::from(earned.annual_yield.map(|rate| rate.to_string()));
+    let details = details.map_or_default(|values| format!(",\"reckoned\":{}", Value::Array(values)));
+    format!(
+        "{{\"postings\":[{postings}],\"total_interest\":\"{total}\",\"balance\":\"{balance}\",\
+         \"annual_yield\":{annual_yield}{details}}}\n"
     )
 }
 
@@ -123,7 +110,7 @@ fn render_interest_table(earned: &Interest, currency: Currency) -> String {
         .number(text!("cli-common-amount"), |line| print::money(currency.number(), line.amount));
     let yield_rate = earned
         .annual_yield
-        .map_or_else(String::new, |yield_rate| translate!("cli-interest-yield-rate-year", yield_rate));
+        .map_or_default(|yield_rate| translate!("cli-interest-yield-rate-year", yield_rate));
     let sums = translate_paragraph!(
         "cli-interest-currency-interest-total-interest-yield-rate-balance",
         currency,

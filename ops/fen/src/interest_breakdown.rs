@@ -70,14 +70,8 @@ impl InterestArguments {
             out += &translate_paragraph!("cli-interest-breakdown-nothing-was-earned-on-these-days");
         }
         for posting in postings {
-            for part in [
-                "\n",
-                &describe_posting(posting, &report),
-                "\n\n",
-                &render_breakdown_table(&posting.calculation, report.currency),
-            ] {
-                out.push_str(part);
-            }
+            let table = render_breakdown_table(&posting.calculation, report.currency);
+            out.extend(["\n", &describe_posting(posting, &report), "\n\n", &table]);
         }
         print_text(&out)
     }

@@ -1,7 +1,7 @@
 //! Reads lines of arbitrary bytes with a length limit. An overlong line is skipped entirely, so the next line
 //! is read from its start.
 
-use std::io::{self, BufRead};
+use std::io::{self, BufRead, Read as _};
 
 /// Maximum line length. A full batch of transfers with every field and generous whitespace takes half of it.
 pub(crate) const LINE_SIZE_MAX: usize = 16 << 20;
@@ -24,31 +24,16 @@ pub(crate) fn next_line(
     size_max: usize,
 ) -> io::Result<ReadLineOutcome> {
     buffer.clear();
-    let mut line = ReadLineOutcome::End;
-    loop {
-        let chunk = match input.fill_buf() {
-            Ok(chunk) => chunk,
-            Err(error) if error.kind() == io::ErrorKind::Interrupted => continue,
-            Err(error) => return Err(error),
-        };
-        if chunk.is_empty() {
-            return Ok(line);
-        }
-        let newline = chunk.iter().position(|byte| *byte == b'\n');
-        let part = &chunk[..newline.unwrap_or(chunk.len())];
-        if line == ReadLineOutcome::TooLong || buffer.len() + part.len() > size_max {
-            buffer.clear();
-            line = ReadLineOutcome::TooLong;
-        } else {
-            buffer.extend_from_slice(part);
-            line = ReadLineOutcome::Read;
-        }
-        let used = newline.map_or(chunk.len(), |index| index + 1);
-        input.consume(used);
-        if newline.is_some() {
-            return Ok(line);
-        }
+    if input.by_ref().take(size_max as u64 + 1).read_until(b'\n', buffer)? == 0 {
+        return Ok(ReadLineOutcome::End);
     }
+    buffer.pop_if(|last| *last == b'\n');
+    if buffer.len() <= size_max {
+        return Ok(ReadLineOutcome::Read);
+    }
+    buffer.clear();
+    input.skip_until(b'\n')?;
+    Ok(ReadLineOutcome::TooLong)
 }
 
 #[cfg(test)]

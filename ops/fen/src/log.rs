@@ -155,23 +155,14 @@ mod sent {
     #[derive(Debug)]
     struct ErrorLoggingSpanExporter {
         exporter: opentelemetry_otlp::SpanExporter,
-        error_rate_limiter: ErrorRateLimiter,
-    }
-
-    #[derive(Default)]
-    struct ErrorRateLimiter(LogRateLimiter);
-
-    impl std::fmt::Debug for ErrorRateLimiter {
-        fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-            f.write_str("Faults")
-        }
+        error_rate_limiter: LogRateLimiter,
     }
 
     impl SpanExporter for ErrorLoggingSpanExporter {
         async fn export(&self, batch: Vec<SpanData>) -> OTelSdkResult {
             let result = self.exporter.export(batch).await;
             if let Err(error) = &result
-                && let Some(times) = self.error_rate_limiter.0.record_occurrence(String::new())
+                && let Some(times) = self.error_rate_limiter.record_occurrence(String::new())
             {
                 tracing::warn!(fault = %error, times, "dropping traces: export to the collector failed");
             }
@@ -209,7 +200,7 @@ mod sent {
         let provider = SdkTracerProvider::builder()
             .with_batch_exporter(ErrorLoggingSpanExporter {
                 exporter,
-                error_rate_limiter: ErrorRateLimiter::default(),
+                error_rate_limiter: LogRateLimiter::default(),
             })
             .with_resource(Resource::builder().with_service_name("fen").with_attributes(attributes).build())
             .build();

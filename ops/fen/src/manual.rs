@@ -27,7 +27,6 @@ pub(crate) struct CompletionsArguments {
 The Debian package installs them.")]
 pub(crate) struct ManualArguments {
     /// The directory. Created if missing.
-    #[arg(value_name = "FOLDER")]
     folder: PathBuf,
 }
 

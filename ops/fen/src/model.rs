@@ -8,7 +8,7 @@ mod score;
 
 pub(crate) use features::ErrorJson;
 
-use crate::exit::{Exit, Failure, print_stdout};
+use crate::exit::{Exit, Failure, print_json, print_text};
 use crate::print::{Table, count};
 use clap::{Args, Subcommand};
 use fen_credit::{Feature, FeatureKind, FileError, Model, open_model, store_model};
@@ -92,11 +92,9 @@ fn check_model(arguments: &CheckModelArguments, json: bool) -> Result<Exit, Fail
             "score": if model.is_probability() { "probability" } else { "points" },
             "features": features.collect::<Vec<_>>(), "kept": saved_path,
         });
-        print_stdout(&format!("{line}\n"))?;
-    } else {
-        print_stdout(&format_model_summary(&model, saved_path.as_deref()))?;
+        return print_json(&line);
     }
-    Ok(Exit::Success)
+    print_text(&format_model_summary(&model, saved_path.as_deref()))
 }
 
 fn feature_kind_name(feature: &Feature) -> &'static str {
@@ -114,7 +112,7 @@ fn format_model_summary(model: &Model, saved_path: Option<&Path>) -> String {
     let features = model.features();
     let trees =
         if model.tree_count() > 0 { format!(", {} trees", model.tree_count()) } else { String::new() };
-    let name = model.name().map_or(String::new(), |name| format!("{name}: "));
+    let name = model.name().map_or_default(|name| format!("{name}: "));
     let score = if model.is_probability() { "a probability from 0 to 1" } else { "points" };
     let mut out = format!(
         "{name}{}{trees}, {} features; the score is {score}\nSHA-256 {}\n\n",

@@ -215,6 +215,18 @@ pub(crate) fn new_short_id_in_account_slot(
     }
 }
 
+/// Applies an action to an account's agreements, and prints the outcome with `message`.
+pub(crate) fn run_account_action(
+    connection: &dyn Connection,
+    account: u128,
+    action: AgreementAction,
+    message: &str,
+    json: bool,
+) -> Result<Exit, Failure> {
+    let outcome = submit_account_action(connection, account, action)?;
+    print_outcome(&outcome, &[("account_id", account)], message, json)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -4,7 +4,7 @@
 mod models;
 
 use crate::books::LedgerArguments;
-use crate::exit::{Exit, Failure, print_stdout};
+use crate::exit::{Exit, Failure, print_text};
 use crate::i18n;
 use crate::ids::parse_typed_id;
 use crate::print::{self, Table, count};
@@ -53,12 +53,10 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         models = books.run_report(report_query::Models(()))?.into_iter().flatten().collect();
     }
     if json {
-        print_stdout(&(report::format_portfolio_with_models(&portfolio, &models) + "\n"))?;
-    } else {
-        let model_texts = models.iter().map(|model| format!("\n{}", models::format_model_report(model)));
-        print_stdout(&(format_portfolio(&portfolio) + &model_texts.collect::<String>()))?;
+        return print_text(&(report::format_portfolio_with_models(&portfolio, &models) + "\n"));
     }
-    Ok(Exit::Success)
+    let model_texts = models.iter().map(|model| format!("\n{}", models::format_model_report(model)));
+    print_text(&(format_portfolio(&portfolio) + &model_texts.collect::<String>()))
 }
 
 fn format_portfolio(portfolio: &Portfolio) -> String {

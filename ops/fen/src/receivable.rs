@@ -46,9 +46,10 @@ enum ReceivableCommand {
     #[command(after_help = "Example:
   fen receivable confirm 2001 3001 1000000.00 --due 2026-06-30 --id 8001 --data ./books")]
     Confirm(ConfirmReceivableArguments),
+    /// Transfer part of a receivable to another account, as payment.
     #[command(after_help = "Example:
   fen receivable assign 8001 3001 4001 400000.00 --data ./books")]
-    Assign(AssignReceivableArguments),
+    Assign(ReceivablePartArguments),
     #[command(after_help = "Example:
   fen receivable sell 8001 4001 1 400000.00 --rate 3.6 --data ./books")]
     Sell(SellReceivableArgs),
@@ -78,7 +79,6 @@ struct ConfirmReceivableArguments {
     #[arg(value_name = "SUPPLIER", value_parser = parse_id_or_iban)]
     supplier: u128,
     /// The amount, such as 1000000.00.
-    #[arg(value_name = "AMOUNT")]
     amount: String,
     /// The due date.
     #[arg(long, value_name = "DATE", value_parser = parse_day)]
@@ -94,13 +94,6 @@ struct ConfirmReceivableArguments {
     id: Option<u128>,
     #[command(flatten)]
     books: LedgerArguments,
-}
-
-/// Transfer part of a receivable to another account, as payment.
-#[derive(Args, Debug)]
-struct AssignReceivableArguments {
-    #[command(flatten)]
-    part: ReceivablePartArguments,
 }
 
 /// Sell part of a receivable, such as to the bank: payment and transfer are one step.
@@ -130,7 +123,6 @@ struct ReceivablePartArguments {
     #[arg(value_name = "TO", value_parser = parse_id_or_iban)]
     to: u128,
     /// The amount of the receivable that changes hands.
-    #[arg(value_name = "AMOUNT")]
     amount: String,
     /// With recourse: FROM pays if the debtor does not.
     #[arg(long)]
@@ -150,8 +142,8 @@ fn parse_percent(text: &str) -> Result<Percent, ArgumentError> {
 pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     match &arguments.act {
         ReceivableCommand::Confirm(options) => confirm_receivable(options, json),
-        ReceivableCommand::Assign(options) => assign_receivable_part(&options.part, json),
-        ReceivableCommand::Sell(options) => sell_receivable(options, json),
+        ReceivableCommand::Assign(part) => hand_over_part(part, None, json),
+        ReceivableCommand::Sell(sale) => hand_over_part(&sale.part, Some(sale), json),
         ReceivableCommand::Show { receivable, books } => {
             show_receivable(*receivable, books.open()?.as_ref(), json)
         }
@@ -219,64 +211,53 @@ pub(crate) fn build_receivable_action(receivable_id: u128, act: ReceivableAction
     AgreementAction::Receivable(ReceivableOperation { receivable_id, act })
 }
 
-/// Builds the assignment of a part, which is also the basis of a sale.
-fn build_assignment(part: &ReceivablePartArguments, id: u128, amount: u128) -> ReceivableAssignment {
-    ReceivableAssignment {
+/// Returns the given id, or a new one whose home is the debtor's shard, on which the assignment runs.
+fn assignment_id(part: &ReceivablePartArguments, receivable: &ReceivableResponse) -> u128 {
+    part.id.unwrap_or_else(|| new_id_for(parse_id_or_iban(&receivable.debtor_account_id).ok().as_slice()))
+}
+
+/// Assigns a part of a receivable to another holder, who pays for it if this is a `sale`.
+fn hand_over_part(
+    part: &ReceivablePartArguments,
+    sale: Option<&SellReceivableArgs>,
+    json: bool,
+) -> Result<Exit, Failure> {
+    let connection = &*part.books.open()?;
+    let document = require_receivable(connection, part.receivable)?;
+    let (ledger, id) = (document.ledger, assignment_id(part, &document));
+    let amount = parse_amount(&part.amount, ledger)?;
+    let price = match sale.map(|sale| (&sale.price, sale.rate)) {
+        Some((Some(price), _)) => Some(parse_amount(price, ledger)?),
+        Some((None, Some(rate))) => Some(price_at_discount(connection, &document, amount, rate)?),
+        Some((None, None)) | None => None,
+    };
+    let passing = ReceivableAssignment {
         id,
         from: AccountId::new(part.from),
         to: AccountId::new(part.to),
         amount: Amount::new(amount),
         with_recourse: part.recourse,
         is_elsewhere: false,
-    }
-}
-
-/// Returns the given id, or a new one whose home is the debtor's shard, on which the assignment runs.
-fn assignment_id(part: &ReceivablePartArguments, receivable: &ReceivableResponse) -> u128 {
-    part.id.unwrap_or_else(|| new_id_for(parse_id_or_iban(&receivable.debtor_account_id).ok().as_slice()))
-}
-
-fn assign_receivable_part(part: &ReceivablePartArguments, json: bool) -> Result<Exit, Failure> {
-    let connection = part.books.open()?;
-    let document = require_receivable(connection.as_ref(), part.receivable)?;
-    let ledger = document.ledger;
-    let amount = parse_amount(&part.amount, ledger)?;
-    let id = assignment_id(part, &document);
-    let act = ReceivableAction::Pass(build_assignment(part, id, amount));
-    let sent = submit_account_action(connection.as_ref(), 0, build_receivable_action(part.receivable, act));
-    let outcome = require_response_for_id(sent, id)?;
-    let message = translate!(
-        "cli-receivable-holds-of-receivable-now",
-        part = print::format_id(part.to),
-        amount = format_money(ledger, amount),
-        receivable = print::format_id(part.receivable)
-    );
-    print_outcome(&outcome, &[("id", id)], &message, json)
-}
-
-fn sell_receivable(options: &SellReceivableArgs, json: bool) -> Result<Exit, Failure> {
-    let part = &options.part;
-    let connection = part.books.open()?;
-    let document = require_receivable(connection.as_ref(), part.receivable)?;
-    let ledger = document.ledger;
-    let amount = parse_amount(&part.amount, ledger)?;
-    let price = match (&options.price, options.rate) {
-        (Some(price), _) => crate::order::parse_amount(price, ledger)?,
-        (None, Some(rate)) => price_at_discount(connection.as_ref(), &document, amount, rate)?,
-        (None, None) => amount,
     };
-    let id = assignment_id(part, &document);
-    let act =
-        ReceivableAction::Sell { passing: build_assignment(part, id, amount), price: Amount::new(price) };
-    let sent = submit_account_action(connection.as_ref(), 0, build_receivable_action(part.receivable, act));
+    let act = match price {
+        Some(price) => ReceivableAction::Sell { passing, price: Amount::new(price) },
+        None => ReceivableAction::Pass(passing),
+    };
+    let sent = submit_account_action(connection, 0, build_receivable_action(part.receivable, act));
     let outcome = require_response_for_id(sent, id)?;
+    let [receivable, from, to] = [part.receivable, part.from, part.to].map(print::format_id);
+    let amount = format_money(ledger, amount);
+    let Some(price) = price else {
+        let message = translate!("cli-receivable-holds-of-receivable-now", part = to, amount, receivable);
+        return print_outcome(&outcome, &[("id", id)], &message, json);
+    };
     let message = translate!(
         "cli-receivable-paid-to-for-of-receivable",
-        part = print::format_id(part.to),
+        part = to,
         price = format_money(ledger, price),
-        id = print::format_id(part.from),
-        amount = format_money(ledger, amount),
-        receivable = print::format_id(part.receivable)
+        id = from,
+        amount,
+        receivable
     );
     print_outcome(&outcome, &[("id", id), ("price", price)], &message, json)
 }
@@ -307,8 +288,7 @@ fn show_receivable(receivable: u128, connection: &dyn Connection, json: bool) ->
     let ledger = document.ledger;
     let money = |minor: MinorUnits<u128>| print::unsigned_money(ledger, minor.0);
     let penalty = document.penalty_rate.as_ref();
-    let penalty =
-        penalty.map_or(String::new(), |rate| translate!("cli-receivable-year-on-late-payments", rate));
+    let penalty = penalty.map_or_default(|rate| translate!("cli-receivable-year-on-late-payments", rate));
     let headline = translate_line!(
         "cli-receivable-receivable-owes-due-on",
         receivable = print::format_id(receivable),

@@ -4,8 +4,7 @@
 use crate::exit::{Exit, Failure, print_json, print_text};
 use crate::ids::{parse_day, parse_id_or_iban};
 use crate::order::{
-    AccountArguments, format_money, next_step, parse_amount, print_outcome, require_account,
-    submit_account_action, view_hint,
+    AccountArguments, format_money, next_step, parse_amount, require_account, run_account_action, view_hint,
 };
 use crate::print;
 use clap::{ArgGroup, Args, Subcommand};
@@ -106,7 +105,6 @@ enum HoldCommand {
         #[command(flatten)]
         one: AccountArguments,
         /// The amount, such as 6000.00 [default: the whole balance].
-        #[arg(value_name = "AMOUNT")]
         amount: Option<String>,
         /// A number for this hold, such as the court order's.
         #[arg(long, value_name = "ID", value_parser = parse_id_or_iban)]
@@ -138,11 +136,9 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     match &arguments.act {
         RuleCommand::Set(request) => set_spending_rule(request, json),
         RuleCommand::End(AccountArguments { account, books }) => {
-            let connection = books.open()?;
-            let outcome = submit_account_action(connection.as_ref(), *account, AgreementAction::EndRule)?;
             let message =
                 translate!("cli-rule-removed-spending-rule-of-account", account = print::format_id(*account));
-            print_outcome(&outcome, &[("account_id", *account)], &message, json)
+            run_account_action(&*books.open()?, *account, AgreementAction::EndRule, &message, json)
         }
         RuleCommand::Show(AccountArguments { account, books }) => {
             show_account_rules(*account, books.open()?.as_ref(), json)
@@ -172,11 +168,10 @@ fn set_spending_rule(request: &SetSpendingRuleArguments, json: bool) -> Result<E
         payments_max: request.payments_max,
         rest_to: request.rest_to.map(AccountId::new),
     };
-    let outcome = submit_account_action(connection.as_ref(), *id, AgreementAction::SetRule(Box::new(rule)))?;
     let name = print::format_id(*id);
     let next = view_hint(&format!("rule show {name}"), books);
     let message = translate!("cli-rule-spending-rule-now-applies-to-account", account = name, next);
-    print_outcome(&outcome, &[("account_id", *id)], &message, json)
+    run_account_action(&*connection, *id, AgreementAction::SetRule(Box::new(rule)), &message, json)
 }
 
 /// Runs `fen hold`.
@@ -225,9 +220,8 @@ pub(crate) fn place_or_release_hold(arguments: &HoldArguments, json: bool) -> Re
             (AgreementAction::Release { reference, left, by: by.map(AccountId::new) }, message)
         }
     };
-    let outcome = submit_account_action(connection.as_ref(), target.account, action)?;
     let next = next_step(text!("cli-rule-to-list-holds"), &format!("rule show {name}"), &target.books);
-    print_outcome(&outcome, &[("account_id", target.account)], &format!("{message}\n{next}"), json)
+    run_account_action(&*connection, target.account, action, &format!("{message}\n{next}"), json)
 }
 
 fn show_account_rules(id: u128, connection: &dyn Connection, json: bool) -> Result<Exit, Failure> {

@@ -13,7 +13,6 @@ use fen_json::{FieldError, parse};
 use fen_tabular::read_document;
 use fen_terms::{AnnualCost, Currency, Money, Schedule};
 use fen_workflows::loan::{LoanEstimate, estimate_loan};
-use std::fmt::Write as _;
 use std::io::Read as _;
 
 /// The maximum input size. A loan with 1,200 dates and 10,000 fees needs a tenth of it.
@@ -49,7 +48,9 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
         Failure::rejected(translate!("cli-common-terms-are", malformed = malformed.display_with_line(&text)))
             .with_help(text!("cli-schedule-fen-schedule-help-shows-example-terms"))
     })?;
-    let (terms, currency) = parse_loan_terms(&json).map_err(|invalid| invalid_terms(&invalid))?;
+    let (terms, currency) = parse_loan_terms(&json).map_err(|invalid| {
+        invalid_terms(&invalid, text!("cli-schedule-fen-schedule-help-lists-all-fields"))
+    })?;
     let LoanEstimate { schedule, annual_cost: cost } = estimate_loan(&terms).map_err(|status| {
         Failure::rejected(format!("{}: {status}", status.field()))
             .with_status(status.name())
@@ -80,46 +81,27 @@ pub(crate) fn read_terms() -> Result<String, Failure> {
         .map_err(|error| Failure::rejected(translate!("cli-schedule-terms-error", error)))
 }
 
-fn invalid_terms(invalid: &FieldError) -> Failure {
+pub(crate) fn invalid_terms(invalid: &FieldError, help: &str) -> Failure {
     let location = if invalid.field.is_empty() { text!("cli-common-terms") } else { invalid.field.as_str() };
-    Failure::rejected(format!("{location}: {}", invalid.reason))
-        .with_help(text!("cli-schedule-fen-schedule-help-lists-all-fields"))
+    Failure::rejected(format!("{location}: {}", invalid.reason)).with_help(help)
 }
 
 fn json_line(schedule: &Schedule, currency: Currency, cost: Option<AnnualCost>) -> String {
-    let mut out = String::from("{\"instalments\":[");
-    write_rows(&mut out, schedule, currency, cost).expect("writing to a string cannot fail");
-    out
-}
-
-fn write_rows(
-    out: &mut String,
-    schedule: &Schedule,
-    currency: Currency,
-    cost: Option<AnnualCost>,
-) -> std::fmt::Result {
     let money = |money: Money| money.display(currency.decimals());
-    for (index, row) in schedule.instalments.iter().enumerate() {
-        let comma = if index > 0 { "," } else { "" };
-        write!(
-            out,
-            "{comma}{{\"n\":{},\"due\":\"{}\",\"principal\":\"{}\",\"interest\":\"{}\",\"fees\":\"{}\",\
-             \"total\":\"{}\",\"outstanding\":\"{}\"}}",
-            row.n,
-            row.due,
-            money(row.principal),
-            money(row.interest),
-            money(row.fees),
-            money(row.total),
-            money(row.outstanding)
-        )?;
-    }
-    writeln!(
-        out,
-        "],\"total_interest\":\"{}\",\"total\":\"{}\",\"annual_cost\":{}}}",
-        money(schedule.total_interest),
-        money(schedule.total),
-        cost.map_or_else(|| "null".to_owned(), |cost| format!("\"{cost}\""))
+    let rows = schedule.instalments.iter().map(|row| {
+        let [principal, interest, fees, total, outstanding] =
+            [row.principal, row.interest, row.fees, row.total, row.outstanding].map(money);
+        format!(
+            "{{\"n\":{},\"due\":\"{}\",\"principal\":\"{principal}\",\"interest\":\"{interest}\",\"fees\":\"{fees}\",\
+             \"total\":\"{total}\",\"outstanding\":\"{outstanding}\"}}",
+            row.n, row.due
+        )
+    });
+    let (rows, [interest, total]) =
+        (rows.collect::<Vec<_>>().join(","), [schedule.total_interest, schedule.total].map(money));
+    let cost = serde_json::Value::from(cost.map(|cost| cost.to_string()));
+    format!(
+        "{{\"instalments\":[{rows}],\"total_interest\":\"{interest}\",\"total\":\"{total}\",\"annual_cost\":{cost}}}\n"
     )
 }
 
@@ -133,7 +115,7 @@ fn render_schedule_table(schedule: &Schedule, currency: Currency, cost: Option<A
         .number(text!("cli-common-fees"), |row| money(row.fees))
         .number(text!("cli-schedule-total"), |row| money(row.total))
         .number(text!("cli-common-outstanding"), |row| money(row.outstanding));
-    let cost = cost.map_or_else(String::new, |cost| translate!("cli-schedule-annualised-cost-cost", cost));
+    let cost = cost.map_or_default(|cost| translate!("cli-schedule-annualised-cost-cost", cost));
     let totals = translate_paragraph!(
         "cli-schedule-interest-total-payable",
         currency,

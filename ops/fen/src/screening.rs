@@ -54,7 +54,6 @@ enum ScreeningCommand {
   fen screening compare pairs.csv")]
     Compare {
         /// A CSV file with the columns `query` and `candidate`.
-        #[arg(value_name = "PAIRS")]
         pairs: PathBuf,
         /// The text's encoding, such as gb18030 [default: UTF-8, unless the file says otherwise].
         #[arg(long, value_name = "NAME", value_parser = parse_encoding)]

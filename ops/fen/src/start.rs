@@ -1,13 +1,13 @@
 //! `fen start`: runs one cluster node until it is stopped.
 
-use crate::connect;
+use crate::connect::{self, listen_for};
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::log::{self, LogLevel};
 use clap::{Args, ValueEnum as _};
 use fen_cluster::error::FatalError;
 use fen_cluster::{Config, Node, NodeError, TimingConfig};
 use std::path::{Path, PathBuf};
-use tokio::signal::unix::{SignalKind, signal};
+use tokio::signal::unix::SignalKind;
 
 /// Run one node of a cluster.
 #[derive(Args, Debug)]
@@ -148,12 +148,9 @@ fn warn_if_world_accessible(data: &Path) {
 }
 
 async fn serve(config: Config, arguments: &Arguments) -> Result<Exit, Failure> {
-    let listen = |kind| {
-        signal(kind).map_err(|error| Failure::unreachable(format!("cannot install signal handlers: {error}")))
-    };
     // Install this handler first: an unhandled SIGHUP would terminate a node that is still loading its
     // ledger.
-    let mut hangups = listen(SignalKind::hangup())?;
+    let mut hangups = listen_for(SignalKind::hangup())?;
     warn_if_world_accessible(&config.data_dir);
     let node_label = format!("node {} of cluster {}", config.node_id, config.cluster_id);
     let addresses = format!("peers {}, clients {}", config.peer_address, config.client_address);
@@ -172,7 +169,7 @@ async fn serve(config: Config, arguments: &Arguments) -> Result<Exit, Failure> {
     print_stdout(&format!("{node_label} is up: {addresses}\n"))?;
     tracing::info!(release = env!("CARGO_PKG_VERSION"), "started {node_label}: {addresses}");
     let (mut terminated, mut interrupted) =
-        (listen(SignalKind::terminate())?, listen(SignalKind::interrupt())?);
+        (listen_for(SignalKind::terminate())?, listen_for(SignalKind::interrupt())?);
     let parent = async {
         if arguments.until_stdin_closes {
             wait_for_stdin_close().await;

@@ -111,15 +111,15 @@ fn format_text(lines: &[TrialBalanceLine], sums: &[(u32, Total, Total)], is_bala
             line.map_or_else(|| translate!("cli-common-all"), name)
         })
         .number(text!("cli-trial-balance-count"), |(.., line)| {
-            line.map_or_else(String::new, |line| count(line.accounts))
+            line.map_or_default(|line| count(line.accounts))
         })
         .number(text!("cli-common-debits"), |(ledger, debits, ..)| format_total(ledger, debits))
         .number(text!("cli-common-credits"), |(ledger, _, credits, _)| format_total(ledger, credits))
         .number(text!("cli-trial-balance-debit-balances"), |(ledger, .., line)| {
-            line.map_or_else(String::new, |line| format_total(ledger, line.debit_balances))
+            line.map_or_default(|line| format_total(ledger, line.debit_balances))
         })
         .number(text!("cli-trial-balance-credit-balances"), |(ledger, .., line)| {
-            line.map_or_else(String::new, |line| format_total(ledger, line.credit_balances))
+            line.map_or_default(|line| format_total(ledger, line.credit_balances))
         });
     let summary = if is_balanced {
         text!("cli-trial-balance-debits-equal-credits")

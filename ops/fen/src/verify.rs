@@ -6,7 +6,7 @@
 
 mod cluster;
 
-pub(crate) use cluster::audit_cluster as found_in_cluster;
+pub(crate) use cluster::audit_cluster;
 
 use crate::books::{LedgerArguments, LedgerLocation};
 use crate::customer::CUSTOMER_FILE_DIR;
@@ -128,7 +128,7 @@ pub(crate) struct SkippedCommandReport {
 impl SkippedCommandReport {
     fn to_text(&self) -> String {
         let Self { shard, log_index, op, reason, excluded_day_end_item } = self;
-        let location = shard.map_or_else(String::new, |shard| format!(" of shard {shard}"));
+        let location = shard.map_or_default(|shard| format!(" of shard {shard}"));
         match excluded_day_end_item {
             Some(excluded) => {
                 format!(
@@ -223,9 +223,7 @@ impl VerifyReport<'_> {
             digest: self.digest,
             seconds: self.elapsed_seconds,
         };
-        let text = serde_json::to_string(&report);
-        text.map(|text| text + "\n")
-            .map_err(|error| Failure::rejected(format!("cannot serialise the report as JSON: {error}")))
+        crate::exit::to_json_line(&report)
     }
 
     /// Formats the report. `location` is the ledger's location, and `advice` is printed if verification
@@ -242,21 +240,9 @@ impl VerifyReport<'_> {
             count(audit.burned_ids),
         );
         out.push_str(&self.trial_balance());
-        for error in &audit.faults {
-            out.push_str("fault: ");
-            out.push_str(error);
-            out.push('\n');
-        }
-        for note in self.notes {
-            out.push_str("note: ");
-            out.push_str(note);
-            out.push('\n');
-        }
-        for command in self.skipped_commands {
-            out.push_str("skipped: ");
-            out.push_str(&command.to_text());
-            out.push('\n');
-        }
+        out.extend(audit.faults.iter().map(|error| format!("fault: {error}\n")));
+        out.extend(self.notes.iter().map(|note| format!("note: {note}\n")));
+        out.extend(self.skipped_commands.iter().map(|command| format!("skipped: {}\n", command.to_text())));
         out.push('\n');
         out.push_str(if self.has_passed() { VERIFICATION_PASSED_MESSAGE } else { advice });
         out + &format!("\ndigest {} ({:.1} s)\n", self.digest, self.elapsed_seconds)

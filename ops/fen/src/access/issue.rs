@@ -1,10 +1,10 @@
 //! `fen access issue`: issues a certificate for a person or a program.
 
-use crate::exit::{Exit, Failure, print_result};
+use crate::exit::{Exit, Failure, file_failure, print_result};
 use clap::Args;
 use fen_access::Principal;
 use fen_cluster::certificates::CaDirectory;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 /// Issue a client certificate for a person or a program.
 #[derive(Args, Debug)]
@@ -39,9 +39,8 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
             "--authority names the directory with authority.pem and authority.key, --request the signing request",
         )
     };
-    let read_error = |path: &Path, error| Failure::unreachable(format!("{}: {error}", path.display()));
     let request = arguments.request.as_deref();
-    let request = request.map(|path| std::fs::read_to_string(path).map_err(|error| read_error(path, error)));
+    let request = request.map(|path| std::fs::read_to_string(path).map_err(file_failure(path)));
     let request = request.transpose()?;
     let out = arguments.out.clone().unwrap_or_else(|| principal.short_name().replace('/', "-").into());
     let ca = CaDirectory::open(&arguments.authority).map_err(with_help)?;

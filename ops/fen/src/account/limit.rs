@@ -20,7 +20,6 @@ pub(crate) struct Arguments {
     #[arg(value_name = "ACCOUNT", value_parser = parse_id_or_iban)]
     account: u128,
     /// The overdraft limit, such as 500.00.
-    #[arg(value_name = "AMOUNT")]
     amount: String,
     #[command(flatten)]
     books: LedgerArguments,

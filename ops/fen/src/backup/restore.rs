@@ -38,7 +38,6 @@ Exit codes: 0 restored, 1 the backup is corrupt or the directory is not empty, 2
 )]
 pub(crate) struct RestoreArguments {
     /// The directory with the backups.
-    #[arg(value_name = "FOLDER")]
     folder: PathBuf,
     /// The new data directory. It must be empty, or not exist.
     #[arg(long, value_name = "DIR")]

@@ -2,12 +2,11 @@
 //! be deleted.
 
 use super::backup::BackupKeyArguments;
-use crate::exit::{Exit, Failure, print_stdout};
+use crate::exit::{Exit, Failure, print_result};
 use crate::print::{count, plural};
 use clap::Args;
 use fen_cluster::backup;
 use serde_json::json;
-use std::fmt::Write as _;
 use std::path::PathBuf;
 
 /// Show to which points in time a cluster can be restored, and which archived logs are no longer needed.
@@ -19,7 +18,6 @@ use std::path::PathBuf;
 The cluster need not run. Logs are kept back to the oldest backup, so delete old backups first (ops/runbooks/Backup.md).")]
 pub(super) struct LogArchiveArguments {
     /// The directory or s3:// URL with the backups.
-    #[arg(value_name = "FOLDER")]
     folder: PathBuf,
     /// The directory or s3:// URL with the log archive: `directory` under `[archive]` in the nodes' configuration.
     #[arg(long = "archive", value_name = "DIR")]
@@ -39,43 +37,31 @@ pub(super) fn show_restorable_time_range(options: &LogArchiveArguments, json: bo
         options.remove,
     )?;
     let ranges = span.formatted_ranges();
-    let text = if json {
-        let ranges = ranges.iter().map(|(from, until)| json!({"from": from, "until": until}));
-        let output = json!({
-            "moments": ranges.collect::<Vec<_>>(), "files": span.archive_file_count, "bytes": span.archive_bytes,
-            "old_files": span.obsolete_file_count, "old_bytes": span.obsolete_bytes, "removed": span.removed_obsolete_files, "damaged": span.corrupt_files,
-            "diverged": span.diverged_groups,
-        });
-        format!("{output}\n")
-    } else {
-        let mut text = String::new();
-        let mut line = |args: std::fmt::Arguments<'_>| {
-            writeln!(text, "{args}").expect("writing to a string cannot fail");
-        };
-        for (from, until) in &ranges {
-            line(format_args!("restorable to any point in time from {from} to {until}"));
-        }
-        let files = |files: u64| format!("{} {}", count(files), plural(files, "file", "files"));
-        line(format_args!(
-            "{} of archived logs, {} MiB",
-            files(span.archive_file_count),
-            count(span.archive_bytes.div_ceil(1 << 20))
-        ));
-        let disposition = match (options.remove, span.removed_obsolete_files) {
-            (_, true) => "were removed",
-            (true, false) => "were kept, because the archive fails verification",
-            (false, false) => "can be deleted with --remove",
-        };
-        if span.obsolete_file_count > 0 {
-            let mib = count(span.obsolete_bytes.div_ceil(1 << 20));
-            line(format_args!(
-                "  {}, {mib} MiB, older than every backup, {disposition}",
-                files(span.obsolete_file_count)
-            ));
-        }
-        text
+    let output = json!({
+        "moments": ranges.iter().map(|(from, until)| json!({"from": from, "until": until})).collect::<Vec<_>>(),
+        "files": span.archive_file_count,
+        "bytes": span.archive_bytes,
+        "old_files": span.obsolete_file_count,
+        "old_bytes": span.obsolete_bytes,
+        "removed": span.removed_obsolete_files,
+        "damaged": span.corrupt_files,
+        "diverged": span.diverged_groups,
+    });
+    let restorable = |(from, until): &_| format!("restorable to any point in time from {from} to {until}");
+    let mut lines: Vec<String> = ranges.iter().map(restorable).collect();
+    let files = |files: u64| format!("{} {}", count(files), plural(files, "file", "files"));
+    let [total, old] = [span.archive_bytes, span.obsolete_bytes].map(|bytes| count(bytes.div_ceil(1 << 20)));
+    lines.push(format!("{} of archived logs, {total} MiB", files(span.archive_file_count)));
+    let disposition = match (options.remove, span.removed_obsolete_files) {
+        (_, true) => "were removed",
+        (true, false) => "were kept, because the archive fails verification",
+        (false, false) => "can be deleted with --remove",
     };
-    print_stdout(&text)?;
+    if span.obsolete_file_count > 0 {
+        let files = files(span.obsolete_file_count);
+        lines.push(format!("  {files}, {old} MiB, older than every backup, {disposition}"));
+    }
+    print_result(json, &output, &(lines.join("\n") + "\n"))?;
     if let Some(group) = span.diverged_groups.first() {
         return Err(Failure::rejected(format!(
             "{}: the cluster's log has diverged from this archive, so its later changes are not archived",

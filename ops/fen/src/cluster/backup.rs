@@ -113,7 +113,6 @@ The shards are reconciled: all money that left one shard must have arrived on an
 The backup is encrypted with the cluster's backup key; only a plaintext cluster needs none. ops/runbooks/Backup.md explains how to test a restore.")]
 pub(super) struct ClusterBackupArguments {
     /// The directory or s3:// URL for the backup; it may have earlier ones.
-    #[arg(value_name = "FOLDER")]
     folder: PathBuf,
     /// Read all files in the directory, and copy corrupt ones again. By default each run reads a seventh, so a week of nightly runs covers all files.
     #[arg(long)]
@@ -139,7 +138,6 @@ To a point in time after the last backup, if the old nodes archived their logs:
 `fen cluster archive` shows the possible points in time.")]
 pub(super) struct ClusterRestoreArguments {
     /// The directory or s3:// URL with the backups.
-    #[arg(value_name = "FOLDER")]
     folder: PathBuf,
     /// The configuration files of all nodes of the new cluster.
     #[arg(value_name = "CONFIG", required = true)]
@@ -374,7 +372,7 @@ pub(super) fn restore(options: &ClusterRestoreArguments, json: bool) -> Result<E
     let text = format!(
         "{}{} of cluster {}: {} {}, on nodes {:?}; start them now: fen start --config ...\n",
         restored.backup_name,
-        until.as_ref().map_or(String::new(), |until| format!(", restored to {until},")),
+        until.as_ref().map_or_default(|until| format!(", restored to {until},")),
         restored.source_cluster_id,
         restored.shard_count,
         plural(u64::try_from(restored.shard_count).unwrap_or(u64::MAX), "shard", "shards"),

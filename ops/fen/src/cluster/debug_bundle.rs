@@ -5,7 +5,7 @@
 
 use super::status;
 use crate::connect::{ClusterArgs, DEFAULT_TIMEOUT, block_on};
-use crate::exit::{Exit, Failure, file_failure, print_stdout};
+use crate::exit::{Exit, Failure, file_failure, print_result};
 use clap::Args;
 use fen_api::{Client, ClientError, wire};
 use futures_util::future::join_all;
@@ -63,17 +63,11 @@ pub(super) fn run(arguments: &DebugBundleArguments, json: bool) -> Result<Exit, 
         let path = directory.join(path);
         write(&path, text).map_err(file_failure(&path))?;
     }
-    print_stdout(&if json {
-        let names: Vec<&String> = files.iter().map(|(path, _)| path).collect();
-        format!(
-            "{}\n",
-            json!({"directory": directory.to_string_lossy(), "files": names, "missing": uncollected_parts})
-        )
-    } else if uncollected_parts.is_empty() {
-        format!("wrote {} files to {}\n", files.len(), directory.display())
-    } else {
-        format!("wrote {} files to {}; not collected:\n{report}", files.len(), directory.display())
-    })?;
+    let names: Vec<&String> = files.iter().map(|(path, _)| path).collect();
+    let output =
+        json!({"directory": directory.to_string_lossy(), "files": names, "missing": uncollected_parts});
+    let ending = if report.is_empty() { "\n".to_owned() } else { format!("; not collected:\n{report}") };
+    print_result(json, &output, &format!("wrote {} files to {}{ending}", files.len(), directory.display()))?;
     Ok(if uncollected_parts.is_empty() { Exit::Success } else { Exit::Rejected })
 }
 
@@ -84,7 +78,8 @@ fn write(path: &Path, text: &str) -> std::io::Result<()> {
 
 async fn collect_bundle(arguments: &DebugBundleArguments) -> Result<BundleContents, Failure> {
     let (overview, findings) = status::fetch_status_and_findings(&arguments.reach).await?;
-    let summary = redact_free_text(status::cluster_status_json(&overview, &findings));
+    let mut summary = status::cluster_status_json(&overview, &findings);
+    redact_free_text(&mut summary);
     let mut contents = BundleContents::default();
     contents.add_file_or_note_error("status.json".to_owned(), Ok(format!("{summary:#}\n")));
     let mut nodes: Vec<(u64, ClusterArgs)> = (overview.reply.nodes.iter())
@@ -105,17 +100,13 @@ async fn collect_bundle(arguments: &DebugBundleArguments) -> Result<BundleConten
 }
 
 /// Removes the free text that nodes report from the status.
-fn redact_free_text(mut summary: Value) -> Value {
-    fn remove(value: &mut Value) {
-        if let Value::Object(object) = value {
-            object.retain(|key, _| !["troubles", "reason", "fault"].contains(&key.as_str()));
-            object.values_mut().for_each(remove);
-        } else if let Value::Array(values) = value {
-            values.iter_mut().for_each(remove);
-        }
+fn redact_free_text(value: &mut Value) {
+    if let Value::Object(object) = value {
+        object.retain(|key, _| !["troubles", "reason", "fault"].contains(&key.as_str()));
+        object.values_mut().for_each(redact_free_text);
+    } else if let Value::Array(values) = value {
+        values.iter_mut().for_each(redact_free_text);
     }
-    remove(&mut summary);
-    summary
 }
 
 async fn collect_node_diagnostics(
@@ -183,9 +174,10 @@ mod tests {
             ..ClusterStatus::default()
         };
         let findings = [(1, vec![Finding::new(FindingCode::ReplicaStopped, reason)])].into();
-        let full = status::cluster_status_json(&overview, &findings);
-        assert!(full.to_string().contains("4711"));
-        let summary = redact_free_text(full).to_string();
+        let mut report = status::cluster_status_json(&overview, &findings);
+        assert!(report.to_string().contains("4711"));
+        redact_free_text(&mut report);
+        let summary = report.to_string();
         assert!(summary.contains("replica_stopped") && !summary.contains("4711"), "{summary}");
     }
 }

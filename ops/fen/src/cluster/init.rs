@@ -48,7 +48,7 @@ pub(super) fn run(options: &InitClusterArguments, json: bool) -> Result<Exit, Fa
     if json {
         return print_json(&json!({"nodes": nodes, "shards": shards, "administrator": administrator}));
     }
-    let appointed = administrator.map_or_else(String::new, |name| {
+    let appointed = administrator.map_or_default(|name| {
         format!("{name} is its administrator; everyone else needs a role from `fen access grant`\n")
     });
     print_text(&format!(

@@ -1,14 +1,14 @@
 //! `fen cluster prepare`: generates the configurations and certificates of a new cluster, one directory per
 //! machine.
 
-use crate::exit::{Exit, Failure, print_result};
+use crate::exit::{Exit, Failure, file_failure, print_result};
 use clap::Args;
 use fen_cluster::Config;
 use fen_cluster::certificates::CaDirectory;
 use fen_cluster::config::BACKUP_KEY_FILE_NAME;
 use serde_json::json;
 use std::net::IpAddr;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 /// The configuration template for every node. Packages ship it as an example.
 const NODE_CONFIG_TEMPLATE: &str = include_str!("../../../deploy/node.toml");
@@ -73,8 +73,12 @@ pub(super) fn prepare_cluster(options: &PrepareClusterArguments, json: bool) -> 
     let cluster = uuid::Uuid::new_v4().simple().to_string();
     let authority = CaDirectory::open_or_create(&dir.join("authority"))?;
     for (node, host) in (1..).zip(&options.hosts) {
-        let file = dir.join(format!("node-{node}")).join("node.toml");
-        write(&file, &fill_storage_paths(&render_config(&cluster, node, host), &options.data_dir, archive))?;
+        let node_dir = dir.join(format!("node-{node}"));
+        let file = node_dir.join("node.toml");
+        let text = fill_storage_paths(&render_config(&cluster, node, host), &options.data_dir, archive);
+        std::fs::create_dir_all(node_dir)
+            .and_then(|()| std::fs::write(&file, text))
+            .map_err(file_failure(&file))?;
         let config = Config::read(&file).map_err(Failure::usage)?;
         authority.issue_node_certificate(&config, fen_net::CERTIFICATE_VALIDITY_DAYS)?;
     }
@@ -126,12 +130,6 @@ fn fill_storage_paths(config: &str, data_dir: &str, archive: Option<&str>) -> St
     text.replace(ARCHIVE_PLACEHOLDER, &format!("[archive]\ndirectory = {}", json!(archive)))
 }
 
-fn write(file: &Path, text: &str) -> Result<(), Failure> {
-    let error = |error: std::io::Error| Failure::unreachable(format!("{}: {error}", file.display()));
-    std::fs::create_dir_all(file.parent().unwrap_or(Path::new(""))).map_err(error)?;
-    std::fs::write(file, text).map_err(error)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -167,7 +165,7 @@ mod tests {
                 fill_storage_paths(&render_config(&"5".repeat(32), 1, "10.1.2.3"), "/srv/\"fen\"", archive);
             std::fs::write(&file, text).unwrap();
             let config = Config::read(&file).unwrap();
-            assert_eq!(config.data_dir, Path::new("/srv/\"fen\""));
+            assert_eq!(config.data_dir, PathBuf::from("/srv/\"fen\""));
             assert_eq!(config.archive.map(|archive| archive.directory), archive.map(PathBuf::from));
         }
     }

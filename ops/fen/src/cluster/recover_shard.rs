@@ -30,10 +30,8 @@ cross-shard transfer that they have is repeated. ops/runbooks/LostShard.md expla
 Exit codes: 0 recovered, 1 nothing was changed.")]
 pub(super) struct RecoverShardArguments {
     /// The directory or s3:// URL with the backups.
-    #[arg(value_name = "FOLDER")]
     folder: PathBuf,
     /// The configuration of the stopped node on this machine: the one with the last replica, or else a replacement.
-    #[arg(value_name = "CONFIG")]
     config: PathBuf,
     /// The shard's number.
     #[arg(long, value_name = "N")]

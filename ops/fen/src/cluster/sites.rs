@@ -41,7 +41,6 @@ The file:
 If the nodes are on different machines, run the same command on each with --node ID and the same --backup. ops/runbooks/SecondSite.md explains all steps.")]
 pub(super) struct FollowPrimaryArguments {
     /// The file that describes the standby site. Paths in it are relative to it.
-    #[arg(value_name = "FILE")]
     file: PathBuf,
     /// The backup's file name in the directory [default: the latest].
     #[arg(long, value_name = "NAME.json")]

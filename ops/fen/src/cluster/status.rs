@@ -16,7 +16,6 @@ use fen_cluster::backup::RestorePoint;
 use futures_util::future::join_all;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
-use std::fmt::Write as _;
 use std::time::Duration;
 
 /// Slightly longer than a node caches its health check.
@@ -147,54 +146,39 @@ pub(super) fn format_cluster_status(overview: &ClusterStatus) -> String {
         );
         return text;
     }
-    let mut line = |args: std::fmt::Arguments<'_>| {
-        writeln!(text, "{args}").expect("writing to a string cannot fail");
+    text += &match problems.len() as u64 {
+        0 => ": all is well\n".to_owned(),
+        number => {
+            let (summary, things) =
+                (payment_availability_summary(overview), plural(number, "thing", "things"));
+            format!(": {summary}; {number} {things} to look at\n")
+        }
     };
-    match problems.len() {
-        0 => line(format_args!(": all is well")),
-        problem_count => line(format_args!(
-            ": {}; {problem_count} {} to look at",
-            payment_availability_summary(overview),
-            plural(problem_count as u64, "thing", "things")
-        )),
-    }
-    format_problems(&problems).lines().for_each(|problem| line(format_args!("{problem}")));
-    if let Some(standby) = &overview.reply.standby {
-        let seconds = standby.behind_ms.div_ceil(1_000);
-        line(format_args!(
-            "  site {} is a standby, {} s behind cluster {}",
-            standby.site,
-            count(seconds),
-            standby.cluster
-        ));
-    } else if let Some(time) = format_restorable_time(overview) {
-        line(format_args!("  restorable up to {time}"));
-    } else {
-        line(format_args!("  not restorable: no intact backup is known"));
-    }
-    for step in &overview.plan {
-        line(format_args!("  in progress: {step}"));
-    }
-    if let Some(versions) = overview.version_notice() {
-        line(format_args!("  {versions}"));
-    }
+    let mut lines = vec![match (&overview.reply.standby, format_restorable_time(overview)) {
+        (Some(wire::StandbyStatus { site, cluster, behind_ms, .. }), _) => {
+            let seconds = count(behind_ms.div_ceil(1_000));
+            format!("site {site} is a standby, {seconds} s behind cluster {cluster}")
+        }
+        (None, Some(time)) => format!("restorable up to {time}"),
+        (None, None) => "not restorable: no intact backup is known".to_owned(),
+    }];
+    lines.extend(overview.plan.iter().map(|step| format!("in progress: {step}")));
+    lines.extend(overview.version_notice());
     match overview.reply.access.as_str() {
-        "open" => line(format_args!("  access is open: roles are not enforced (docs/access.md)")),
-        "administered" => line(format_args!(
-            "  an administrator may do everything without approval; fen access close hands over to the \
+        "open" => lines.push("access is open: roles are not enforced (docs/access.md)".to_owned()),
+        "administered" => lines.push(
+            "an administrator may do everything without approval; fen access close hands over to the \
              security officers"
-        )),
+                .to_owned(),
+        ),
         _closed => {}
     }
     for standby in &overview.reply.standbys {
-        let seconds = count(standby.behind_ms.div_ceil(1_000));
-        line(format_args!("  standby {}: RPO {seconds} s", standby.site));
+        lines.push(format!("standby {}: RPO {} s", standby.site, count(standby.behind_ms.div_ceil(1_000))));
     }
-    format!(
-        "{text}\n{}\n{}",
-        status_tables::format_group_table(overview),
-        status_tables::format_node_table(overview)
-    )
+    let (groups, nodes) =
+        (status_tables::format_group_table(overview), status_tables::format_node_table(overview));
+    format!("{text}{}  {}\n\n{groups}\n{nodes}", format_problems(&problems), lines.join("\n  "))
 }
 
 /// Returns a group's Raft state as JSON.

@@ -177,7 +177,7 @@ fn print_page(page: &WorkList, books: &LedgerArguments, json: bool) -> Result<Ex
         .text(text!("cli-collections-officer"), |(case, _)| &case.officer)
         .text(text!("cli-collections-branch"), |(case, _)| &case.branch)
         .text(text!("cli-collections-promise"), |(case, _)| {
-            case.promises.last().map_or_else(String::new, |promise| {
+            case.promises.last().map_or_default(|promise| {
                 format!("{} {}", promise.due_on.0, crate::i18n::translate_name(&promise.state))
             })
         });

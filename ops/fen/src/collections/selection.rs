@@ -59,6 +59,5 @@ pub(super) fn format_amount(ledger: u32, minor: MinorUnits) -> String {
 
 /// Formats the date and amount of the next instalment. Empty if there is none.
 pub(super) fn format_next_due(case: &CollectionCase) -> String {
-    case.next_due_on
-        .map_or_else(String::new, |day| format!("{} {}", day.0, format_amount(case.ledger, case.next_due)))
+    case.next_due_on.map_or_default(|day| format!("{} {}", day.0, format_amount(case.ledger, case.next_due)))
 }

@@ -22,12 +22,12 @@ pub(super) fn format_decision(
         PolicyOutcome::Refer => "referred for manual review",
         PolicyOutcome::Refuse => "refused",
     };
-    let limit = decision.limit.map_or(String::new(), |limit| {
+    let limit = decision.limit.map_or_default(|limit| {
         let comma = if decision.outcome == PolicyOutcome::Refer { "," } else { "" };
         format!("{comma} up to {} {}", print::unsigned_money(ledger, limit.get()), print::currency(ledger))
     });
-    let rate = decision.annual_rate.map_or(String::new(), |rate| format!(", {rate} % a year"));
-    let periods = decision.repayment_periods.map_or(String::new(), |periods| format!(", {periods} periods"));
+    let rate = decision.annual_rate.map_or_default(|rate| format!(", {rate} % a year"));
+    let periods = decision.repayment_periods.map_or_default(|periods| format!(", {periods} periods"));
     let cause = match decision.cause {
         OutcomeCause::ScoreBand => "",
         OutcomeCause::AutoDecisionsStopped => "; automatic decisions are stopped",
@@ -40,9 +40,9 @@ pub(super) fn format_decision(
     let reasons =
         if reasons.is_empty() { String::new() } else { format!("  reasons: {}\n", reasons.join(", ")) };
     let not_recorded = result.recording_status.filter(|status| !is_recorded(*status));
-    let not_recorded = not_recorded
-        .map_or(String::new(), |status| format!("  not recorded: {}\n", explain_rejection(status)));
-    let paid_out = result.disbursement.map_or(String::new(), |paid_out| {
+    let not_recorded =
+        not_recorded.map_or_default(|status| format!("  not recorded: {}\n", explain_rejection(status)));
+    let paid_out = result.disbursement.map_or_default(|paid_out| {
         if paid_out.is_disbursed() {
             format!("  disbursed: loan {}\n", print::format_id(paid_out.loan_id.get()))
         } else {

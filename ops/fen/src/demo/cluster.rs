@@ -4,16 +4,18 @@
 use super::bank_day::{sample_account, sample_transfer};
 use super::format_heading;
 use crate::connect::create_runtime;
-use crate::exit::Failure;
+use crate::exit::{Failure, current_program};
 use crate::print::{self, count};
-use crate::verify::found_in_cluster;
+use crate::verify::audit_cluster;
 use fen_api::{Client, ClusterConnection};
 use fen_book::loan::order::LoanOperation;
-use fen_book::{AccountFlags, AccountId, BusinessDate, CreateTransferStatus, LoanNumber, TransferId};
-use fen_cluster::local::{LocalCluster, LocalClusterLayout, NodeIpAssignment, enable_browser_consoles};
+use fen_book::{AccountFlags, AccountId, BusinessDate, LoanNumber, TransferId};
+use fen_cluster::local::{LocalCluster, LocalClusterLayout, enable_browser_consoles};
 use fen_connection::{Connection, report_query};
 use fen_json::product_values::read_product;
+use fen_ledger::TimestampedStatus;
 use fen_workflows::input;
+use std::fmt::Display;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -61,35 +63,21 @@ struct LoanPortfolioSummary {
 
 /// Starts three nodes in a directory. They run until the cluster is dropped.
 pub(super) fn start_nodes(directory: &Path, serves_console: bool) -> Result<LocalCluster, Failure> {
-    let to_failure =
-        |error: &dyn std::fmt::Display| Failure::unreachable(format!("three-node demo: {error}"));
-    let first_client_port = LocalClusterLayout::reserve_base_port(3).map_err(|error| to_failure(&error))?;
-    let files = LocalClusterLayout {
-        node_count: 3,
-        first_client_port,
-        is_plaintext: false,
-        ip_assignment: NodeIpAssignment::Loopback,
-    }
-    .ensure_config_files(directory)
-    .map_err(|error| to_failure(&error))?;
+    let layout = LocalClusterLayout { is_plaintext: false, ..LocalClusterLayout::on_free_ports(3)? };
+    let files = layout.ensure_config_files(directory)?;
     if serves_console {
-        let first_client_port =
-            LocalClusterLayout::reserve_base_port(3).map_err(|error| to_failure(&error))?;
-        enable_browser_consoles(&files, first_client_port).map_err(|error| to_failure(&error))?;
+        enable_browser_consoles(&files, LocalClusterLayout::on_free_ports(3)?.first_client_port)?;
     }
-    let program = std::env::current_exe().map_err(|error| to_failure(&error))?;
     // Node logs are for operators and would interleave with the tour's output.
-    LocalCluster::start_with_log_files(&program, &files).map_err(|error| to_failure(&error))
+    Ok(LocalCluster::start_with_log_files(&current_program()?, &files)?)
 }
 
 /// Bootstraps the demo cluster in a directory, runs the scenario and stops the nodes.
 pub(super) fn run(directory: &Path) -> Result<ClusterDemo, Failure> {
-    let to_failure =
-        |error: &dyn std::fmt::Display| Failure::unreachable(format!("three-node demo: {error}"));
     let mut cluster = start_nodes(directory, false)?;
     create_runtime()?.block_on(async {
-        cluster.bootstrap(1).await.map_err(|error| to_failure(&error))?;
-        let client = cluster.client().map_err(|error| to_failure(&error))?;
+        cluster.bootstrap(1).await?;
+        let client = cluster.client()?;
         let opened = [
             sample_account(BANK_ACCOUNT, AccountFlags::NONE),
             sample_account(PAYEE_ACCOUNT, AccountFlags::NONE),
@@ -100,9 +88,10 @@ pub(super) fn run(directory: &Path) -> Result<ClusterDemo, Failure> {
             count_lost_and_duplicated(&client, &acknowledged).await?;
         let network = ClusterConnection::from_client(tokio::runtime::Handle::current(), client.clone());
         let lending = tokio::task::spawn_blocking(move || disburse_and_collect_loans(&network));
-        let portfolio = lending.await.map_err(|error| to_failure(&error))??;
+        let portfolio =
+            lending.await.map_err(|error| Failure::unreachable(format!("three-node demo: {error}")))??;
         let started = Instant::now();
-        let (audit, digest) = found_in_cluster(&client).await?;
+        let (audit, digest) = audit_cluster(&client).await?;
         let finding = crate::verify::VerifyReport {
             audit: &audit,
             notes: &[],
@@ -151,7 +140,7 @@ async fn kill_the_leader(
     wait_for(before + 1).await;
     let gap_ms = killed_at.elapsed().as_millis();
     wait_for(before + BATCHES_PER_PHASE).await;
-    cluster.start_node(index).map_err(|error| Failure::unreachable(error.to_string()))?;
+    cluster.start_node(index)?;
     stop.store(true, Ordering::Relaxed);
     let mut acknowledged = Vec::new();
     for payer in payers {
@@ -175,11 +164,7 @@ async fn send_payments(
         let batch: Vec<_> = (next..next + TRANSFERS_PER_BATCH)
             .map(|id| sample_transfer(id, BANK_ACCOUNT, PAYEE_ACCOUNT, 1))
             .collect();
-        for outcome in client.create_transfers(&batch).await? {
-            if !matches!(outcome.status, CreateTransferStatus::Created | CreateTransferStatus::Exists) {
-                return Err(Failure::rejected(format!("a payment was rejected: {}", outcome.status)));
-            }
-        }
+        expect_success(&client.create_transfers(&batch).await?)?;
         acknowledged.extend(batch.iter().map(|payment| payment.id));
         acked_batches.fetch_add(1, Ordering::Relaxed);
         next += TRANSFERS_PER_BATCH;
@@ -208,30 +193,28 @@ fn borrower_account_id(number: u128) -> AccountId {
     AccountId::new((1_000 + number) << 64 | 1)
 }
 
-pub(super) fn expect_created_or_duplicate<'a>(
-    statuses: impl IntoIterator<Item = &'a str>,
-) -> Result<(), Failure> {
-    // The client retries after a timeout, so work that was already done returns a duplicate status.
-    let is_done = |status: &&str| ["created", "exists", "day_already_closed"].contains(status);
-    match statuses.into_iter().find(|status| !is_done(status)) {
-        Some(status) => Err(Failure::rejected(format!(
-            "the tour expected status created, but the cluster returned {status}"
-        ))),
-        None => Ok(()),
+/// Checks that a command took effect, now or in an earlier attempt.
+pub(super) fn expect_status(status: &str) -> Result<(), Failure> {
+    if ["created", "exists", "day_already_closed"].contains(&status) {
+        return Ok(());
     }
+    Err(Failure::rejected(format!("the tour expected status created, but the cluster returned {status}")))
+}
+
+/// Checks that every event of a batch took effect.
+pub(super) fn expect_success<S: Display>(outcomes: &[TimestampedStatus<S>]) -> Result<(), Failure> {
+    outcomes.iter().try_for_each(|outcome| expect_status(&outcome.status.to_string()))
 }
 
 /// Disburses 200 microloans in one batch and collects them at three day-ends. Every tenth borrower has spent
 /// the whole loan.
 fn disburse_and_collect_loans(cluster: &dyn Connection) -> Result<LoanPortfolioSummary, Failure> {
     let product = fen_tabular::from_toml(MICROLOAN_PRODUCT_TOML).map_err(Failure::rejected)?;
-    expect_created_or_duplicate([cluster.put_product(read_product(&product)?)?.status.name()])?;
+    expect_status(cluster.put_product(read_product(&product)?)?.status.name())?;
     let open =
         |number| sample_account(borrower_account_id(number), AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS);
     let accounts: Vec<_> = (0..LOAN_COUNT).map(open).collect();
-    expect_created_or_duplicate(
-        cluster.create_accounts(&accounts)?.iter().map(|outcome| outcome.status.name()),
-    )?;
+    expect_success(&cluster.create_accounts(&accounts)?)?;
     let effective_on = BusinessDate::from(input::parse_date("effective_on", "2026-03-02")?);
     let disburse = |number: u128| LoanOperation {
         id: 1 << 100 | number,
@@ -240,21 +223,14 @@ fn disburse_and_collect_loans(cluster: &dyn Connection) -> Result<LoanPortfolioS
         act: input::disbursement_action(1, borrower_account_id(number).get(), 120_000, None, None),
     };
     let disbursements: Vec<_> = (0..LOAN_COUNT).map(disburse).collect();
-    expect_created_or_duplicate(
-        cluster.apply_loan_events(&disbursements)?.iter().map(|outcome| outcome.status.name()),
-    )?;
+    expect_success(&cluster.apply_loan_events(&disbursements)?)?;
     let spend =
         |number| sample_transfer(2 << 100 | number, borrower_account_id(number), PAYEE_ACCOUNT, 120_000);
     let payments: Vec<_> = (0..LOAN_COUNT).step_by(10).map(spend).collect();
-    expect_created_or_duplicate(
-        cluster.create_transfers(&payments)?.iter().map(|outcome| outcome.status.name()),
-    )?;
+    expect_success(&cluster.create_transfers(&payments)?)?;
     for day in DAY_END_DATES {
-        expect_created_or_duplicate([cluster
-            .run_day_end(BusinessDate::from(input::parse_date("through", day)?))?
-            .outcome
-            .status
-            .name()])?;
+        let closed = cluster.run_day_end(BusinessDate::from(input::parse_date("through", day)?))?;
+        expect_status(closed.outcome.status.name())?;
     }
     let loans =
         cluster.run_report(report_query::Loans(disbursements.iter().map(|event| event.loan_id).collect()))?;

@@ -4,7 +4,7 @@
 use super::bank_day::{CASH_ACCOUNT, CNY_LEDGER, sample_account};
 use super::format_heading;
 use crate::errors::{ledger_stopped_failure, open};
-use crate::exit::Failure;
+use crate::exit::{Failure, current_program};
 use crate::print::count;
 use fen_book::{AccountFlags, AccountId, TransferId};
 use fen_ledger::Ledger;
@@ -59,8 +59,7 @@ pub(super) fn crash_and_recover(ledger_dir: &Path) -> Result<CrashReport, Failur
 fn start(ledger_dir: &Path) -> Result<Child, Failure> {
     let spawn_error =
         |error: std::io::Error| Failure::unreachable(format!("cannot start a second process: {error}"));
-    let program = std::env::current_exe().map_err(spawn_error)?;
-    Command::new(program)
+    Command::new(current_program()?)
         .args(["exec", "--data"])
         .arg(ledger_dir)
         .stdin(Stdio::piped())

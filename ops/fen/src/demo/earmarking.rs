@@ -13,6 +13,7 @@ use fen_book::receivables::order::{LatePaymentTerms, ReceivableAction, Receivabl
 use fen_book::restriction::rule::SpendingRule;
 use fen_book::{AccountFlags, AccountId, Amount, BusinessDate};
 use fen_connection::{Connection, report_query};
+use fen_ledger::Transfer;
 use fen_terms::Day;
 use fen_workflows::{input, order};
 use std::path::Path;
@@ -58,15 +59,9 @@ pub(super) fn run(books: &Arc<dyn Connection>, dir: &Path) -> Result<String, Fai
         + &run_credit_decision_scenario(books, dir)?)
 }
 
-/// Posts a payment and returns its status.
-fn post_payment(
-    connection: &dyn Connection,
-    id: u128,
-    from: AccountId,
-    to: AccountId,
-    fen: u128,
-) -> Result<String, Failure> {
-    Ok(order::post_transfers(connection, &[sample_transfer(id, from, to, fen)])?.status)
+/// Posts a payment, and checks that the ledger returns the `expected` status.
+fn pay(connection: &dyn Connection, payment: &Transfer, expected: &str) -> Result<(), Failure> {
+    expect_status(&order::post_transfers(connection, std::slice::from_ref(payment))?.status, expected)
 }
 
 fn run_day_end_through(connection: &dyn Connection, through: Day) -> Result<(), Failure> {
@@ -82,7 +77,7 @@ fn expect_status(actual: &str, expected: &str) -> Result<(), Failure> {
 }
 
 fn run_earmarked_funds_scenario(connection: &dyn Connection) -> Result<String, Failure> {
-    expect_status(&post_payment(connection, 80_101, CASH_ACCOUNT, CITY_ACCOUNT, 50_000_000)?, "created")?;
+    pay(connection, &sample_transfer(80_101, CASH_ACCOUNT, CITY_ACCOUNT, 50_000_000), "created")?;
     let year_end = input::parse_date("until", "2026-12-31")?;
     let rule = SpendingRule {
         payees: vec![STAFF_ACCOUNT],
@@ -92,16 +87,10 @@ fn run_earmarked_funds_scenario(connection: &dyn Connection) -> Result<String, F
         ..SpendingRule::default()
     };
     submit_account_action(connection, FUND_ACCOUNT.get(), AgreementAction::SetRule(Box::new(rule)))?;
-    expect_status(&post_payment(connection, 80_102, CITY_ACCOUNT, FUND_ACCOUNT, 50_000_000)?, "created")?;
-    expect_status(&post_payment(connection, 80_103, FUND_ACCOUNT, STAFF_ACCOUNT, 15_000_000)?, "created")?;
-    expect_status(
-        &post_payment(connection, 80_104, FUND_ACCOUNT, SHOP_ACCOUNT, 100_000)?,
-        "payee_not_allowed",
-    )?;
-    expect_status(
-        &post_payment(connection, 80_105, FUND_ACCOUNT, STAFF_ACCOUNT, 15_000_000)?,
-        "exceeds_day_max",
-    )?;
+    pay(connection, &sample_transfer(80_102, CITY_ACCOUNT, FUND_ACCOUNT, 50_000_000), "created")?;
+    pay(connection, &sample_transfer(80_103, FUND_ACCOUNT, STAFF_ACCOUNT, 15_000_000), "created")?;
+    pay(connection, &sample_transfer(80_104, FUND_ACCOUNT, SHOP_ACCOUNT, 100_000), "payee_not_allowed")?;
+    pay(connection, &sample_transfer(80_105, FUND_ACCOUNT, STAFF_ACCOUNT, 15_000_000), "exceeds_day_max")?;
     run_day_end_through(connection, year_end)?;
     Ok(format!(
         "{}A city gives a firm 500,000.00, for wages only and at most 200,000.00 a day. Wages of \
@@ -152,7 +141,7 @@ fn run_receivable_scenario(connection: &dyn Connection) -> Result<String, Failur
     };
     submit_account_action(connection, 0, build_receivable_action(RECEIVABLE_ID, sell))?;
     let proceeds = fetch_formatted_balance(connection, STEELMAKER_ACCOUNT)?;
-    expect_status(&post_payment(connection, 82_004, CASH_ACCOUNT, BUYER_ACCOUNT, 100_000_000)?, "created")?;
+    pay(connection, &sample_transfer(82_004, CASH_ACCOUNT, BUYER_ACCOUNT, 100_000_000), "created")?;
     run_day_end_through(connection, due_on)?;
     let found = connection.run_report(report_query::Receivables(vec![RECEIVABLE_ID]))?.pop().flatten();
     expect_status(&found.map_or_default(|found| found.outstanding.to_string()), "0")?;

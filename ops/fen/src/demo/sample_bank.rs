@@ -6,7 +6,7 @@
 mod borrowers;
 
 use super::bank_day::{sample_account, sample_transfer};
-use super::cluster::{expect_created_or_duplicate, start_nodes};
+use super::cluster::{expect_status, expect_success, start_nodes};
 use crate::connect::create_runtime;
 use crate::exit::Failure;
 use borrowers::SampleCustomer;
@@ -59,18 +59,17 @@ const CONTACT_NOTES: [&str; 3] = [
 
 /// Starts a cluster in a directory and fills it. The nodes run until the cluster is dropped.
 pub(super) fn start(directory: &Path) -> Result<LocalCluster, Failure> {
-    let failure = |error: &dyn std::fmt::Display| Failure::unreachable(format!("sample bank: {error}"));
     let cluster = start_nodes(directory, true)?;
     let settings: Vec<PathBuf> =
         (0..cluster.node_count()).map(|node| cluster.data_directory(node).join("batches")).collect();
     create_runtime()?.block_on(async {
-        cluster.bootstrap(1).await.map_err(|error| failure(&error))?;
-        let client = cluster.client().map_err(|error| failure(&error))?;
+        cluster.bootstrap(1).await?;
+        let client = cluster.client()?;
         let network = ClusterConnection::from_client(tokio::runtime::Handle::current(), client);
         let today = files::current_local_day_and_minute(&PaymentFileRules::default()).0;
         let filling =
             tokio::task::spawn_blocking(move || simulate_year(&network, &network, today, &settings));
-        filling.await.map_err(|error| failure(&error))?
+        filling.await.map_err(|error| Failure::unreachable(format!("sample bank: {error}")))?
     })?;
     Ok(cluster)
 }
@@ -146,7 +145,7 @@ fn officer_assignment_action(customer: SampleCustomer) -> (AccountId, AgreementA
 
 fn expect_outcome(outcome: Result<CommandOutcome, CommandError>) -> Result<(), Failure> {
     let outcome = outcome.map_err(|error| Failure::rejected(format!("sample bank: {error}")))?;
-    expect_created_or_duplicate([outcome.status.as_str()])
+    expect_status(&outcome.status)
 }
 
 impl BankSimulation<'_> {
@@ -159,7 +158,7 @@ impl BankSimulation<'_> {
     fn advance_business_date(&mut self, day: Day) -> Result<(), Failure> {
         self.business_date = day;
         let closed = self.ledger.run_day_end(BusinessDate::from(day.plus_days(-1).unwrap_or(day)))?;
-        expect_created_or_duplicate([closed.outcome.status.name()])
+        expect_status(closed.outcome.status.name())
     }
 
     /// Sends a batch of agreement operations, each with its account.
@@ -170,21 +169,15 @@ impl BankSimulation<'_> {
         let order =
             |(account_id, act)| AgreementOperation { account_id, effective_on: BusinessDate::default(), act };
         let command = AgreementCommand::Orders(actions.into_iter().map(order).collect());
-        expect_created_or_duplicate(
-            self.ledger.execute_agreement_command(&command)?.iter().map(|outcome| outcome.status.name()),
-        )
+        expect_success(&self.ledger.execute_agreement_command(&command)?)
     }
 
     fn post_transfers(&self, transfers: &[Transfer]) -> Result<(), Failure> {
-        expect_created_or_duplicate(
-            self.ledger.create_transfers(transfers)?.iter().map(|outcome| outcome.status.name()),
-        )
+        expect_success(&self.ledger.create_transfers(transfers)?)
     }
 
     fn open_accounts(&self, accounts: &[Account]) -> Result<(), Failure> {
-        expect_created_or_duplicate(
-            self.ledger.create_accounts(accounts)?.iter().map(|outcome| outcome.status.name()),
-        )
+        expect_success(&self.ledger.create_accounts(accounts)?)
     }
 
     fn onboard_customers(&self, customers: &[SampleCustomer], code: u16) -> Result<(), Failure> {
@@ -267,9 +260,7 @@ impl BankSimulation<'_> {
             assignments.push(officer_assignment_action(customer));
             self.borrowers.push((customer, self.week));
         }
-        expect_created_or_duplicate(
-            self.ledger.apply_loan_events(&disbursements)?.iter().map(|outcome| outcome.status.name()),
-        )?;
+        expect_success(&self.ledger.apply_loan_events(&disbursements)?)?;
         self.post_transfers(&withdrawals)?;
         self.execute(assignments)
     }

@@ -3,8 +3,7 @@
 //! **Invariant.** The controls belong to this process and its own loopback port. A node has no route for them, so a real
 //! cluster cannot be made to offer them. Tested in `cluster/clients/python/tests/memory.py`.
 
-use super::run_until_stop_signal;
-use crate::connect::block_on;
+use crate::connect::{block_on, run_until_stop_signal};
 use crate::exit::{Exit, Failure, print_result};
 use axum::Router;
 use axum::extract::{Path, State};

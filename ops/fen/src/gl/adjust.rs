@@ -33,7 +33,6 @@ pub(super) struct AdjustArguments {
     #[arg(value_name = "CREDIT", value_parser = parse_id_or_iban)]
     credit: u128,
     /// The amount, such as 250.00.
-    #[arg(value_name = "AMOUNT")]
     amount: String,
     /// An id for this entry, which makes it safe to repeat [default: a new one, which is printed].
     #[arg(long, value_name = "ID", value_parser = parse_id_or_iban)]

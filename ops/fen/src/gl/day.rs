@@ -58,34 +58,23 @@ fn journal_to_csv(chart: &Chart, journal: &DayJournal) -> Result<String, Failure
     let header = ["date", "entry", "branch", "currency", "account", "name", "debit", "credit", "transfers"];
     writer.write_record(header).map_err(|error| to_failure(&error))?;
     for line in journal.lines(chart) {
-        let JournalLine {
-            entry_number,
-            branch,
-            ledger,
-            account_number,
-            account_name,
-            debit,
-            credit,
-            transfer_count,
-            effective_date: counts_on,
-        } = line;
         let amount = |total| {
             if total == fen_ledger::Total::default() {
                 String::new()
             } else {
-                format_money_ungrouped(ledger, total)
+                format_money_ungrouped(line.ledger, total)
             }
         };
         let row = [
-            counts_on.to_string(),
-            entry_number.to_string(),
-            branch.to_owned(),
-            currency_label(ledger),
-            account_number.to_owned(),
-            fen_tabular::escape_formula_cell(account_name).into_owned(),
-            amount(debit),
-            amount(credit),
-            transfer_count.to_string(),
+            line.effective_date.to_string(),
+            line.entry_number.to_string(),
+            line.branch.to_owned(),
+            currency_label(line.ledger),
+            line.account_number.to_owned(),
+            fen_tabular::escape_formula_cell(line.account_name).into_owned(),
+            amount(line.debit),
+            amount(line.credit),
+            line.transfer_count.to_string(),
         ];
         writer.write_record(&row).map_err(|error| to_failure(&error))?;
     }

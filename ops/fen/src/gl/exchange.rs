@@ -1,11 +1,11 @@
 //! `fen gl positions`, `revalue` and `exchange`: foreign currency commands.
 
-use super::{ChartArguments, signed_balance};
+use super::{ChartArguments, format_net_balance, minor_net_balance};
 use crate::argument_error::ArgumentError;
-use crate::exit::{Exit, Failure, print_json, print_stdout, print_text};
+use crate::exit::{Exit, Failure, print_json, print_stdout, print_text, to_json_line};
 use crate::ids::parse_id_or_iban;
 use crate::order;
-use crate::print::{self, Table, format_total};
+use crate::print::{self, Table};
 use clap::Args;
 use fen_accounting::exchange::{
     self, CurrencyPosition, ExchangeOrder, PositionRevaluation, current_rate_date,
@@ -73,7 +73,6 @@ pub(super) struct CurrencyExchangeArguments {
     #[arg(value_name = "TO", value_parser = parse_id_or_iban)]
     to: u128,
     /// The amount in the paying account's currency, such as 250.00.
-    #[arg(value_name = "AMOUNT")]
     amount: String,
     #[command(flatten)]
     charted: ChartArguments,
@@ -97,12 +96,6 @@ fn parse_percent_ppm(text: &str) -> Result<u128, ArgumentError> {
     parts.ok_or_else(|| ArgumentError::InvalidExchangeMargin { text: text.to_owned() })
 }
 
-/// Formats the net balance, with a minus sign if it is not on the normal side.
-fn format_net_balance(ledger: u32, sum: &DebitsAndCredits, normal_side: PostingSide) -> String {
-    let (sign, amount) = signed_balance(sum, normal_side);
-    format!("{sign}{}", format_total(ledger, amount))
-}
-
 /// Runs `fen gl positions`.
 pub(super) fn show_currency_positions(arguments: &PositionsArguments, json: bool) -> Result<Exit, Failure> {
     let chart = arguments.charted.read()?;
@@ -115,13 +108,10 @@ pub(super) fn show_currency_positions(arguments: &PositionsArguments, json: bool
     if json {
         let line = |(position, result): &(CurrencyPosition, DebitsAndCredits)| {
             let ledger = position.ledger;
-            let minor = |sum: &DebitsAndCredits, normal_side| {
-                let (sign, amount) = signed_balance(sum, normal_side);
-                format!("{sign}{amount}")
-            };
             json!({"currency": print::currency(ledger), "ledger": ledger,
-                "position": minor(&position.foreign_amount, PostingSide::Credit), "cost": minor(&position.base_currency_cost, PostingSide::Debit),
-                "result_not_closed": minor(result, PostingSide::Credit)})
+                "position": minor_net_balance(&position.foreign_amount, PostingSide::Credit),
+                "cost": minor_net_balance(&position.base_currency_cost, PostingSide::Debit),
+                "result_not_closed": minor_net_balance(result, PostingSide::Credit)})
         };
         let lines: Vec<_> = positions.iter().map(line).collect();
         return print_json(&json!({"currency": base_currency.code(), "positions": lines}));
@@ -221,8 +211,7 @@ pub(super) fn run_currency_exchange(
         let response = json!({"id": id.to_string(), "paid": amount.to_string(), "received": plan.received_amount.to_string(),
             "margin": plan.margin.to_string(), "margin_ledger": base_currency,
             "status": match is_new { None => "preview", Some(true) => "created", Some(false) => "exists" }});
-        print_exchange(&(response.to_string() + "\n"))?;
-        return Ok(Exit::Success);
+        return print_exchange(&to_json_line(&response)?).map(|()| Exit::Success);
     }
     let (paid, received) = (order::format_money(from, amount), order::format_money(to, plan.received_amount));
     let margin =

@@ -1,11 +1,11 @@
 //! `fen gl funder`: a funder's monthly statement, and the servicing fee.
 
-use super::signed_balance;
+use super::{format_net_balance, minor_net_balance};
 use crate::argument_error::ArgumentError;
 use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure, print_result};
 use crate::ids::{parse_id_or_iban, parse_month};
-use crate::print::{self, Table, format_total};
+use crate::print::{self, Table};
 use clap::Args;
 use fen_accounting::funders::{FunderLine, FunderStatement};
 use fen_accounting::{DebitsAndCredits, PostingSide};
@@ -73,20 +73,20 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         read()?.charge_servicing_fee(books.as_ref(), rate, AccountId::new(income))?;
     }
     let FunderStatement { account, ledger, month: (first, last), lines } = read()?;
-    let format = |sum: &DebitsAndCredits, side| {
-        let (sign, amount) = signed_balance(sum, side);
-        format!("{sign}{}", if json { amount.to_string() } else { format_total(ledger, amount) })
-    };
     let to_json = |(line, [claim, debt]): (&FunderLine, &[DebitsAndCredits; 2])| {
         let loan = if let FunderLine::Loan(id @ 1..) = line { Some(id.to_string()) } else { None };
-        json!({"line": line_names(*line).0, "loan_id": loan, "claim": format(claim, PostingSide::Debit),
-            "debt": format(debt, PostingSide::Credit)})
+        json!({"line": line_names(*line).0, "loan_id": loan, "claim": minor_net_balance(claim, PostingSide::Debit),
+            "debt": minor_net_balance(debt, PostingSide::Credit)})
     };
     let output = json!({"account_id": account.to_string(), "ledger": ledger, "lines": lines.iter().map(to_json).collect::<Vec<Value>>()});
     let table = Table::of(&lines)
         .text("", |(line, _)| line_names(*line).1)
-        .number(text!("cli-gl-funder-claim"), |(_, [claim, _])| format(claim, PostingSide::Debit))
-        .number(text!("cli-gl-funder-debt"), |(_, [_, debt])| format(debt, PostingSide::Credit));
+        .number(text!("cli-gl-funder-claim"), |(_, [claim, _])| {
+            format_net_balance(ledger, claim, PostingSide::Debit)
+        })
+        .number(text!("cli-gl-funder-debt"), |(_, [_, debt])| {
+            format_net_balance(ledger, debt, PostingSide::Credit)
+        });
     let (account, currency) = (print::format_id(account.get()), print::currency(ledger));
     let heading = translate_line!("cli-gl-funder-heading", account, first, last, currency);
     print_result(json, &output, &format!("{heading}\n{}", table.render()))

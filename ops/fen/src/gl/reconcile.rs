@@ -113,7 +113,7 @@ fn describe_missing_statement_part(ledger: u32, part: StatementGap) -> String {
         ),
         StatementGap::MissingNextPage(day) => format!(
             "a page is missing: the statement{} says that another page follows; supply all its pages",
-            day.map_or_else(String::new, |day| format!(" up to {day}"))
+            day.map_or_default(|day| format!(" up to {day}"))
         ),
         StatementGap::BetweenStatements((closed_on, closing), (opened_on, opening)) => format!(
             "a statement is missing: the one up to {closed_on} closes with {}, and the next, from {opened_on}, opens with {}",

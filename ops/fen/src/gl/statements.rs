@@ -1,7 +1,7 @@
 //! `fen gl balance-sheet` and `fen gl income`: the financial statements, and the accounts that make up each
 //! amount.
 
-use super::{ChartArguments, normal_side_balance};
+use super::{ChartArguments, format_net_balance, minor_net_balance, normal_side};
 use crate::exit::{Exit, Failure, print_json, print_stdout, print_text};
 use crate::ids;
 use crate::print::{self, Table, format_total};
@@ -157,8 +157,7 @@ fn format_table(mut rows: Vec<Vec<String>>, headings: Option<&[String; 2]>) -> S
 }
 
 fn format_amount(ledger: u32, kind: AccountKind, sum: &DebitsAndCredits) -> String {
-    let (sign, amount) = normal_side_balance(kind, sum);
-    format!("{sign}{}", format_total(ledger, amount))
+    format_net_balance(ledger, sum, normal_side(kind))
 }
 
 /// The amounts of one column, keyed by index in the chart.
@@ -241,17 +240,15 @@ fn format_balance_sheet(
 
 fn amount_json(chart: &Chart, index: usize, sum: &DebitsAndCredits) -> Value {
     let account = &chart.accounts[index];
-    let (sign, amount) = normal_side_balance(account.kind, sum);
     json!({"account": account.number, "name": account.name, "kind": account.kind.name(), "branch": account.branch,
-        "balance": format!("{sign}{amount}"), "debits": sum.debits.to_string(), "credits": sum.credits.to_string()})
+        "balance": minor_net_balance(sum, normal_side(account.kind)), "debits": sum.debits.to_string(), "credits": sum.credits.to_string()})
 }
 
 fn balance_sheet_json(chart: &Chart, sheet: &BalanceSheetReport) -> Value {
     let balances: Vec<Value> =
         sheet.totals.iter().map(|(index, sum)| amount_json(chart, *index, sum)).collect();
-    let (sign, result) = normal_side_balance(AccountKind::Equity, &sheet.unclosed_profit_or_loss);
     json!({"currency": print::currency(sheet.ledger), "ledger": sheet.ledger, "figures": balances,
-        "result_not_closed": format!("{sign}{result}")})
+        "result_not_closed": minor_net_balance(&sheet.unclosed_profit_or_loss, PostingSide::Credit)})
 }
 
 /// Runs `fen gl income`.
@@ -384,7 +381,7 @@ fn print_chart_account_detail(
 ) -> Result<Exit, Failure> {
     let (first, last) = period;
     let (found, has_more) = statements::drill_down(connection, chart, number, period, shared.limit)?;
-    let from = first.map_or_else(String::new, |first| format!(" --from {first}"));
+    let from = first.map_or_default(|first| format!(" --from {first}"));
     let location_arguments = shared.charted.books.to_shell_arguments();
     let command = |source_account: &DrillDownAccount| {
         let by_value = if source_account.has_backdated_entries { " --by value" } else { "" };
@@ -397,9 +394,9 @@ fn print_chart_account_detail(
     let kind = chart.accounts[index].kind;
     if json {
         let line = |source_account: &DrillDownAccount| {
-            let (sign, amount) = normal_side_balance(kind, &source_account.sum);
             json!({"account_id": source_account.account.id.get().to_string(), "ledger": source_account.account.ledger.get(),
-                "code": source_account.account.code.get(), "balance": format!("{sign}{amount}"), "transfers": command(source_account)})
+                "code": source_account.account.code.get(), "balance": minor_net_balance(&source_account.sum, normal_side(kind)),
+                "transfers": command(source_account)})
         };
         let lines: Vec<Value> = found.iter().map(line).collect();
         return print_json(&json!({"account": number, "accounts": lines, "has_more": has_more}));

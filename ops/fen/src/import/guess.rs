@@ -1,5 +1,6 @@
 //! `fen import --guess`: prints a proposed mapping and shows how it interprets the first rows.
 
+use crate::confirm::prompt_line;
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::print::{self, Table};
 use crate::progress::import_progress_callback;
@@ -20,8 +21,7 @@ pub(super) fn run(
     let is_interactive = !json && std::io::stdin().is_terminal() && std::io::stdout().is_terminal();
     let mut draft = MappingDraft::infer(file, display_path, encoding)?;
     if is_interactive && draft.is_currency_unknown() {
-        draft
-            .set_currency(&prompt_for_line("Currency of the amounts (three-letter code, such as EUR)? ")?)?;
+        draft.set_currency(&prompt_line("Currency of the amounts (three-letter code, such as EUR)?")?)?;
     }
     let text = draft.render_mapping();
     let unknown = draft.is_currency_unknown();
@@ -70,19 +70,10 @@ fn format_preview(file: &Path, rows: &[[String; 5]], warnings: &[String]) -> Str
     out
 }
 
-fn prompt_for_line(question: &str) -> Result<String, Failure> {
-    let io_failure = |error| Failure::unreachable(format!("cannot read the input: {error}"));
-    eprint!("{question}");
-    std::io::stderr().flush().map_err(io_failure)?;
-    let mut input = String::new();
-    std::io::stdin().read_line(&mut input).map_err(io_failure)?;
-    Ok(input.trim().to_owned())
-}
-
 /// Saves the mapping next to the file if the user confirms. Never overwrites an existing file.
 fn offer_to_save_mapping(file: &Path, text: &str) -> Result<(), Failure> {
     let path = file.with_extension("toml");
-    let input = prompt_for_line(&format!("Save this mapping as {}? [y/N] ", path.display()))?;
+    let input = prompt_line(&format!("Save this mapping as {}? [y/N]", path.display()))?;
     if !input.eq_ignore_ascii_case("y") && !input.eq_ignore_ascii_case("yes") {
         return Ok(());
     }

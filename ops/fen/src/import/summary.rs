@@ -127,26 +127,17 @@ impl MappedImportSummary<'_> {
             line(created_label, posted.created, ""),
             line("already present", posted.already_posted, "nothing was duplicated"),
         ];
-        if posted.booked_late > 0 {
-            let note = "booked after their own date, because the ledger had later entries; files imported \
-                 together keep their dates";
-            rows.push(line("late", posted.booked_late, note));
-        }
-        if self.outcome.skipped_row_count > 0 {
-            rows.push(line("skipped", self.outcome.skipped_row_count, "by the mapping's `[[skip]]` rules"));
-        }
-        if self.outcome.overlapping_row_count > 0 {
-            rows.push(line(
-                "overlapping",
-                self.outcome.overlapping_row_count,
-                "appear in several exports and were imported once",
-            ));
-        }
-        if posted.duplicates > 0 {
-            rows.push(line("same key", posted.duplicates, "not posted: another row has this key"));
-        }
-        if posted.rejected > 0 {
-            rows.push(line("rejected", posted.rejected, "not posted: rejected by the ledger"));
+        let late = "booked after their own date, because the ledger had later entries; files imported \
+                    together keep their dates";
+        let overlapping = "appear in several exports and were imported once";
+        for (name, value, note) in [
+            ("late", posted.booked_late, late),
+            ("skipped", self.outcome.skipped_row_count, "by the mapping's `[[skip]]` rules"),
+            ("overlapping", self.outcome.overlapping_row_count, overlapping),
+            ("same key", posted.duplicates, "not posted: another row has this key"),
+            ("rejected", posted.rejected, "not posted: rejected by the ledger"),
+        ] {
+            rows.extend((value > 0).then(|| line(name, value, note)));
         }
         if balance_counts.rows_without_balance < balance_counts.rows {
             rows.push(line(

@@ -37,7 +37,6 @@ pub(crate) struct DisburseLoanArguments {
     #[arg(value_name = "ACCOUNT", value_parser = parse_id_or_iban)]
     account: u128,
     /// The amount, such as 30000.00.
-    #[arg(value_name = "AMOUNT")]
     amount: String,
     /// The loan product's id.
     #[arg(long, value_name = "PRODUCT", value_parser = parse_typed_id::<ProductNumber>)]
@@ -72,7 +71,6 @@ pub(crate) struct RepayLoanArguments {
     #[arg(value_name = "LOAN", value_parser = parse_typed_id::<LoanNumber>)]
     loan: LoanNumber,
     /// The amount, such as 2150.00; `due` for what is due today; `all` to settle the loan.
-    #[arg(value_name = "AMOUNT")]
     amount: String,
     /// The account that pays.
     #[arg(long, value_name = "ACCOUNT", value_parser = parse_id_or_iban)]
@@ -125,7 +123,6 @@ pub(crate) struct LoanRefundArguments {
     #[arg(value_name = "LOAN", value_parser = parse_typed_id::<LoanNumber>)]
     loan: LoanNumber,
     /// The amount, such as 10.00 [default: all that was overpaid].
-    #[arg(value_name = "AMOUNT")]
     amount: Option<String>,
     #[command(flatten)]
     event: LoanEventOptions,
@@ -138,7 +135,6 @@ pub(super) struct LoanAndAmountArguments {
     #[arg(value_name = "LOAN", value_parser = parse_typed_id::<LoanNumber>)]
     loan: LoanNumber,
     /// The amount, such as 300.00.
-    #[arg(value_name = "AMOUNT")]
     amount: String,
 }
 

@@ -15,7 +15,7 @@ use crate::order::{
 use crate::print;
 use clap::{Args, Subcommand};
 use fen_book::microfinance::{CollateralKind, MicrofinanceAction, ProvisionCoverPolicy};
-use fen_book::{AccountId, Amount, LoanNumber, ProductNumber};
+use fen_book::{AccountId, Amount, ProductNumber};
 use fen_json::microfinance::{CollateralResponse, LoanSecurityResponse};
 use fen_terms::Percent;
 
@@ -47,7 +47,6 @@ enum CollateralCommand {
         #[command(flatten)]
         target: CollateralItemArguments,
         /// The amount pledged, such as 5000.00.
-        #[arg(value_name = "AMOUNT")]
         amount: String,
     },
     /// End a pledge.
@@ -76,7 +75,6 @@ struct CollateralValuationArguments {
     #[arg(value_name = "ITEM", value_parser = parse_id_or_iban)]
     item: u128,
     /// The value on the business date, such as 8000.00.
-    #[arg(value_name = "AMOUNT")]
     amount: String,
     /// The kind of item: property, vehicle, equipment, inventory or other.
     #[arg(long, value_name = "KIND", value_parser = parse_collateral_kind)]
@@ -96,9 +94,9 @@ struct CollateralItemArguments {
 }
 
 impl CollateralItemArguments {
-    /// Returns the loan, the owner's account and the item.
-    fn loan_owner_and_item_ids(&self, loan: &LoanSecurityResponse) -> (u128, AccountId, u128) {
-        (self.secured.loan.get(), AccountId::new(self.owner.unwrap_or(loan.account_id.0)), self.item)
+    /// Returns the item's owner, who is the borrower unless `--owner` names another account.
+    fn owner(&self, loan: &LoanSecurityResponse) -> AccountId {
+        AccountId::new(self.owner.unwrap_or(loan.account_id.0))
     }
 }
 
@@ -130,25 +128,16 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         CollateralCommand::Value(options) => set_collateral_value(options, json),
         CollateralCommand::Pledge { target, amount: text } => {
             let action = |loan: &LoanSecurityResponse| {
-                let (loan_id, owner, collateral_id) = target.loan_owner_and_item_ids(loan);
+                let (loan_id, owner, collateral_id) = (target.secured.loan, target.owner(loan), target.item);
                 let amount = Amount::new(parse_amount(text, loan.ledger)?);
-                Ok(MicrofinanceAction::PledgeCollateral {
-                    loan_id: LoanNumber(loan_id),
-                    owner,
-                    collateral_id,
-                    amount,
-                })
+                Ok(MicrofinanceAction::PledgeCollateral { loan_id, owner, collateral_id, amount })
             };
             change_loan_security(&target.secured, &action, json)
         }
         CollateralCommand::Release(target) => {
             let action = |loan: &LoanSecurityResponse| {
-                let (loan_id, owner, collateral_id) = target.loan_owner_and_item_ids(loan);
-                Ok(MicrofinanceAction::ReleaseCollateral {
-                    loan_id: LoanNumber(loan_id),
-                    owner,
-                    collateral_id,
-                })
+                let (loan_id, owner, collateral_id) = (target.secured.loan, target.owner(loan), target.item);
+                Ok(MicrofinanceAction::ReleaseCollateral { loan_id, owner, collateral_id })
             };
             change_loan_security(&target.secured, &action, json)
         }

@@ -4,13 +4,13 @@ use super::common::{
     LoanArguments, change_loan_security, fetch_account_loan_security, guarantee_table, send,
     show_loan_security,
 };
-use crate::exit::{Exit, Failure, print_text, to_json_line};
-use crate::ids::parse_id_or_iban;
+use crate::exit::{Exit, Failure, print_result};
+use crate::ids::{parse_id_or_iban, parse_typed_id};
 use crate::order::{AccountArguments, new_id, parse_amount, print_outcome_with_details};
 use crate::print;
 use clap::{Args, Subcommand};
 use fen_book::microfinance::{GROUP_MEMBERS_MAX, MicrofinanceAction};
-use fen_book::{AccountId, Amount, LoanNumber};
+use fen_book::{AccountId, Amount};
 use fen_json::microfinance::{AccountSecurityResponse, LoanSecurityResponse};
 use serde_json::json;
 
@@ -39,7 +39,6 @@ enum GuaranteeCommand {
         #[command(flatten)]
         target: GuarantorArguments,
         /// The amount guaranteed, such as 2000.00.
-        #[arg(value_name = "AMOUNT")]
         amount: String,
     },
     /// Repay the overdue amount from a guarantor's held savings.
@@ -95,14 +94,8 @@ struct GuarantorArguments {
     #[command(flatten)]
     secured: LoanArguments,
     /// The guarantor's account.
-    #[arg(value_name = "GUARANTOR", value_parser = parse_id_or_iban)]
-    guarantor: u128,
-}
-
-impl GuarantorArguments {
-    fn loan_and_guarantor_ids(&self) -> (u128, AccountId) {
-        (self.secured.loan.get(), AccountId::new(self.guarantor))
-    }
+    #[arg(value_parser = parse_typed_id::<AccountId>)]
+    guarantor: AccountId,
 }
 
 /// Runs the command.
@@ -111,27 +104,20 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         change_loan_security(target, &|_| Ok(action.clone()), json)
     };
     match &arguments.action {
-        GuaranteeCommand::Add { target, amount: text } => {
-            let (loan_id, guarantor) = target.loan_and_guarantor_ids();
+        GuaranteeCommand::Add { target: GuarantorArguments { secured, guarantor }, amount } => {
             let action = |loan: &LoanSecurityResponse| {
-                let amount = Amount::new(parse_amount(text, loan.ledger)?);
-                Ok(MicrofinanceAction::AddGuarantee { loan_id: LoanNumber(loan_id), guarantor, amount })
+                let amount = Amount::new(parse_amount(amount, loan.ledger)?);
+                Ok(MicrofinanceAction::AddGuarantee { loan_id: secured.loan, guarantor: *guarantor, amount })
             };
-            change_loan_security(&target.secured, &action, json)
+            change_loan_security(secured, &action, json)
         }
         GuaranteeCommand::Call { target, id } => {
-            let (id, (loan_id, guarantor)) = (id.unwrap_or_else(new_id), target.loan_and_guarantor_ids());
-            change(
-                &target.secured,
-                MicrofinanceAction::CallGuarantee { id, loan_id: LoanNumber(loan_id), guarantor },
-            )
+            let (id, loan_id, guarantor) = (id.unwrap_or_else(new_id), target.secured.loan, target.guarantor);
+            change(&target.secured, MicrofinanceAction::CallGuarantee { id, loan_id, guarantor })
         }
         GuaranteeCommand::Release(target) => {
-            let (loan_id, guarantor) = target.loan_and_guarantor_ids();
-            change(
-                &target.secured,
-                MicrofinanceAction::ReleaseGuarantee { loan_id: LoanNumber(loan_id), guarantor },
-            )
+            let (loan_id, guarantor) = (target.secured.loan, target.guarantor);
+            change(&target.secured, MicrofinanceAction::ReleaseGuarantee { loan_id, guarantor })
         }
         GuaranteeCommand::SetGroup { leader, members } => set_guarantee_group(leader, members, json),
         GuaranteeCommand::AddGroup(target) => {
@@ -175,10 +161,7 @@ fn describe_guarantee_group(security: &AccountSecurityResponse) -> String {
 
 fn list_guarantees(target: &AccountArguments, json: bool) -> Result<Exit, Failure> {
     let security = fetch_account_loan_security(target.books.open()?.as_ref(), target.account)?;
-    let text = if json {
-        to_json_line(&json!({"guarantees": security.guarantees, "group_members": security.group_members}))?
-    } else {
-        describe_guarantee_group(&security) + "\n" + &guarantee_table(security.ledger, &security.guarantees)
-    };
-    print_text(&text)
+    let output = json!({"guarantees": security.guarantees, "group_members": security.group_members});
+    let table = guarantee_table(security.ledger, &security.guarantees);
+    print_result(json, &output, &(describe_guarantee_group(&security) + "\n" + &table))
 }

@@ -2,7 +2,7 @@
 
 use super::common::{LoanArguments, format_amount, parse_percent, send, unknown_loan};
 use crate::books::LedgerArguments;
-use crate::exit::{Exit, Failure, print_result, print_text, to_json_line};
+use crate::exit::{Exit, Failure, print_result};
 use crate::i18n;
 use crate::ids::{parse_day, parse_id_or_iban, parse_typed_id};
 use crate::order::{
@@ -44,7 +44,6 @@ enum TakingsLoanCommand {
         #[command(flatten)]
         target: LoanArguments,
         /// The amount, such as 500.00.
-        #[arg(value_name = "AMOUNT")]
         amount: String,
         /// An idempotency key [default: a new one].
         #[arg(long, value_name = "ID", value_parser = parse_id_or_iban)]
@@ -70,7 +69,6 @@ struct DisburseTakingsLoanArguments {
     #[arg(value_name = "ACCOUNT", value_parser = parse_id_or_iban)]
     account: u128,
     /// The amount, such as 10000.00.
-    #[arg(value_name = "AMOUNT")]
     amount: String,
     /// The loan product, which provides the limits, classes and provision rates.
     #[arg(long, value_name = "PRODUCT", value_parser = parse_typed_id::<ProductNumber>)]
@@ -189,14 +187,12 @@ fn list_takings_loans(target: &AccountArguments, json: bool) -> Result<Exit, Fai
     let connection = target.books.open()?;
     require_account(connection.as_ref(), target.account)?;
     let loans = connection.run_report(report_query::AccountTakingsLoans(AccountId::new(target.account)))?;
-    let text = if json {
-        to_json_line(&loans)?
-    } else if loans.is_empty() {
+    let text = if loans.is_empty() {
         translate_line!("cli-microfinance-no-loans", account = print::format_id(target.account))
     } else {
         loans.iter().flatten().map(format_takings_loan).collect::<Vec<_>>().join("\n")
     };
-    print_text(&text)
+    print_result(json, &loans, &text)
 }
 
 pub(crate) fn format_takings_loan(loan: &TakingsLoanResponse) -> String {

@@ -139,8 +139,7 @@ fn score_row<'a>(
 
 fn score_text(score: &ScoreJson) -> String {
     let reasons: Vec<String> = score.reasons.iter().map(ReasonJson::to_text).collect();
-    let expected =
-        score.expected_score.as_ref().map_or(String::new(), |expected| format!("  expected {expected}!"));
+    let expected = score.expected_score.as_ref().map_or_default(|expected| format!("  expected {expected}!"));
     format!("line {:<6} {:<12}{expected}  {}\n", score.line, score.score, reasons.join(", "))
 }
 

@@ -91,7 +91,7 @@ fn verified_proof_json(checked: &VerifiedClaim) -> Value {
 }
 
 fn describe_digest_coverage(digest: &Digest) -> String {
-    let date = digest.date.as_deref().map_or(String::new(), |date| format!(", business date {date}"));
+    let date = digest.date.as_deref().map_or_default(|date| format!(", business date {date}"));
     let records = print::plural(digest.head.size, "record", "records");
     format!("{} {records} of {}{date}", count(digest.head.size), digest.origin)
 }
