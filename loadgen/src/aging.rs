@@ -24,6 +24,7 @@ use crate::error::{LoadError, LoadResult};
 use crate::machine::Machine;
 use crate::measure::{disk_bytes, process_cpu, ratio_or_zero, read_resident_memory, to_f64};
 use crate::run_dir::RunDir;
+use crate::workload::IdScheme;
 use bank::{AgingBank, DAYS_PER_YEAR};
 use fen_ledger::{Ledger, Options};
 use std::path::{Path, PathBuf};
@@ -45,23 +46,20 @@ const RESTART_COMPARISON_ROUNDS: usize = 15;
 const DAYS_PER_COMPARISON_ROUND: u64 = 30;
 
 /// The parameters of `fen bench aging`, which simulates years of a microloan bank.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(clap::Args, Debug)]
 pub struct AgingPlan {
-    /// The number of years to simulate.
-    pub years: u32,
-    /// The number of borrowers, which is also about the number of open loans.
-    pub loans: u64,
-    /// Whether the ids of loans and loan operations are random instead of ascending.
-    pub has_random_ids: bool,
-    /// The directory in which to keep the ledgers, instead of a temporary one.
-    pub data_dir: Option<PathBuf>,
-}
-
-impl Default for AgingPlan {
-    fn default() -> Self {
-        let loans = if cfg!(debug_assertions) { 2_000 } else { 200_000 };
-        Self { years: 5, loans, has_random_ids: false, data_dir: None }
-    }
+    /// How many years.
+    #[arg(long, default_value_t = 5)]
+    years: u32,
+    /// How many borrowers, each with an account and a loan.
+    #[arg(long, default_value_t = if cfg!(debug_assertions) { 2_000 } else { 200_000 })]
+    loans: u64,
+    /// Transfer ids: rising with time, or random.
+    #[arg(long, value_enum, default_value = "time")]
+    ids: IdScheme,
+    /// Keep the ledger in this directory, which must be new or empty.
+    #[arg(long, value_name = "DIR")]
+    data: Option<PathBuf>,
 }
 
 impl AgingPlan {
@@ -87,7 +85,7 @@ pub fn run_aging_benchmark(plan: &AgingPlan, progress: &dyn ProgressObserver) ->
             "--years must be 1 to 50, and --loans 200 to 100000000".to_owned(),
         ));
     }
-    let directory = RunDir::open(plan.data_dir.as_deref())?;
+    let directory = RunDir::open(plan.data.as_deref())?;
     let mut report = AgingReport {
         commit: crate::commit().to_owned(),
         machine: Machine::detect(directory.path()),

@@ -85,12 +85,6 @@ impl MeanAndRange {
         let max = values.iter().copied().fold(0.0, f64::max);
         Self { mean, min: if min.is_finite() { min } else { 0.0 }, max }
     }
-
-    /// Returns the metric scaled by `factor`.
-    #[must_use]
-    pub fn scaled(self, factor: f64) -> Self {
-        Self { mean: self.mean * factor, min: self.min * factor, max: self.max * factor }
-    }
 }
 
 /// The resource requirements of one replica, fitted to benchmark runs. Sizes are in bytes and times in seconds.

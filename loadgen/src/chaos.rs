@@ -29,8 +29,7 @@ pub use resharding::OperatorAction;
 
 use crate::ProgressObserver;
 use crate::check::ExpectedLedger;
-use crate::deployment::loopback_layout;
-use crate::drive::{LoadConfig, drive_load, open_accounts};
+use crate::drive::{LoadConfig, drive_load, join, open_accounts};
 use crate::error::{LoadError, LoadResult};
 use crate::run_dir::RunDir;
 use crate::target::ClusterTarget;
@@ -194,8 +193,11 @@ fn run_rounds(
     let ip_assignment = sandbox.as_ref().map_or(NodeIpAssignment::Loopback, |_| {
         NodeIpAssignment::SequentialFrom(sandbox::FIRST_NODE_ADDRESS)
     });
-    let layout =
-        LocalClusterLayout { is_plaintext: sandbox.is_none(), ip_assignment, ..loopback_layout(node_count)? };
+    let layout = LocalClusterLayout {
+        is_plaintext: sandbox.is_none(),
+        ip_assignment,
+        ..LocalClusterLayout::on_free_ports(node_count)?
+    };
     let launchers = sandbox.as_ref().map_or_default(Sandbox::command_prefixes);
     let processes =
         LocalCluster::start_with_launchers(launchers, program, &layout.ensure_config_files(run_dir)?)?;
@@ -208,7 +210,7 @@ fn run_rounds(
     open_accounts(&cluster, &workload, &crate::NoProgress)?;
     drop(cluster);
     let (mut outcome, expected) = (ChaosOutcome::default(), ExpectedLedger::new(workload));
-    let rng = ChaosRng(config.seed);
+    let rng = ChaosRng::new(config.seed);
     let mut runner =
         ChaosRunner { shards: config.shards, processes, sandbox, expected, next_batch_number: 0, rng };
     let started = Instant::now();
@@ -253,16 +255,13 @@ impl ChaosRunner {
                 .wait_for_responses(RESPONSES_AROUND_EACH_FAULT)
                 .and_then(|()| {
                     monitor.gaps.reset();
-                    let shard = 1 + u32::try_from(self.rng.next_below(u64::from(self.shards))).unwrap_or(0);
                     let (node_processes, rng) = (&mut self.processes, &mut self.rng);
                     FaultInjector { node_processes, sandbox: self.sandbox.as_ref(), cluster: &cluster, rng }
-                        .inject_and_heal(fault_kind, shard)
+                        .inject_and_heal(fault_kind, self.shards)
                 })
                 .and_then(|()| monitor.wait_for_responses(RESPONSES_AROUND_EACH_FAULT));
             stop.store(true, Ordering::Relaxed);
-            let load_result = load_thread
-                .join()
-                .map_err(|_| LoadError::ChildProcess("a client thread panicked".to_owned()))?;
+            let load_result = join(load_thread);
             injected?;
             load_result
         })?;
@@ -273,6 +272,7 @@ impl ChaosRunner {
             load_result.sent_batches.iter().map(|sent| sent.end).max().unwrap_or(self.next_batch_number);
         Ok(monitor.gaps.longest())
     }
+
     /// Checks the ledger after a round and returns the problems found. Retries after bit rot, which is
     /// detected and repaired asynchronously.
     fn check_ledger(&self, fault_kind: ChaosFault) -> LoadResult<Vec<String>> {

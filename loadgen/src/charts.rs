@@ -1,5 +1,6 @@
 //! Self-contained inline SVG charts, with no scripts, fonts or external resources.
 
+use crate::measure::to_f64;
 use std::fmt::Write as _;
 
 const CHART_WIDTH: f64 = 900.0;
@@ -7,19 +8,6 @@ const CHART_HEIGHT: f64 = 220.0;
 const MARGIN_LEFT: f64 = 80.0;
 const MARGIN_BOTTOM: f64 = 28.0;
 const MARGIN_TOP: f64 = 12.0;
-
-/// The data and labels of a line chart whose values are equally spaced in time.
-#[derive(Clone, Debug)]
-pub struct TimeSeriesChart<'a> {
-    /// The title, used as the label for screen readers.
-    pub title: &'a str,
-    /// The unit of the values.
-    pub unit: &'a str,
-    /// The values to plot, `step_seconds` apart.
-    pub values: &'a [f64],
-    /// The time between consecutive values, in seconds.
-    pub step_seconds: f64,
-}
 
 /// Rounds `largest` up to 1, 2 or 5 times a power of ten.
 fn round_axis_max(largest: f64) -> f64 {
@@ -44,43 +32,36 @@ pub fn format_compact_number(value: f64) -> String {
     }
 }
 
-fn svg_header(title: &str) -> String {
-    format!(
+/// Returns the vertical position of a value that is this fraction of the axis.
+fn y_of(fraction: f64) -> f64 {
+    CHART_HEIGHT - MARGIN_BOTTOM - fraction * (CHART_HEIGHT - MARGIN_BOTTOM - MARGIN_TOP)
+}
+
+/// Returns the start of a chart: its title, and the grid lines of an axis from zero to `top`.
+fn start_chart(title: &str, top: f64, unit: &str) -> String {
+    let mut svg = format!(
         "<svg viewBox=\"0 0 {CHART_WIDTH} {CHART_HEIGHT}\" role=\"img\" aria-label=\"{title}\"><title>{title}</title>\n"
-    )
-}
-
-/// Draws labelled horizontal grid lines at each quarter of `top`.
-fn draw_grid_lines(svg: &mut String, top: f64, unit: &str) {
+    );
     for quarter in [0.0, 0.25, 0.5, 0.75, 1.0] {
-        let y = CHART_HEIGHT - MARGIN_BOTTOM - quarter * (CHART_HEIGHT - MARGIN_BOTTOM - MARGIN_TOP);
-        let value = format_compact_number(top * quarter);
-        let line = format!(
-            "<line class=\"grid\" x1=\"{MARGIN_LEFT}\" y1=\"{y:.1}\" x2=\"{CHART_WIDTH}\" y2=\"{y:.1}\"/>"
+        let (y, value) = (y_of(quarter), format_compact_number(top * quarter));
+        let (text_x, text_y) = (MARGIN_LEFT - 6.0, y + 4.0);
+        let _infallible = writeln!(
+            svg,
+            "<line class=\"grid\" x1=\"{MARGIN_LEFT}\" y1=\"{y:.1}\" x2=\"{CHART_WIDTH}\" y2=\"{y:.1}\"/>\
+             <text x=\"{text_x:.1}\" y=\"{text_y:.1}\" class=\"end\">{value} {unit}</text>"
         );
-        let text = format!(
-            "<text x=\"{:.1}\" y=\"{:.1}\" class=\"end\">{value} {unit}</text>",
-            MARGIN_LEFT - 6.0,
-            y + 4.0
-        );
-        let _infallible = writeln!(svg, "{line}{text}");
     }
+    svg
 }
 
-/// Draws a line chart with the area below it filled.
-pub fn render_line_chart(chart: &TimeSeriesChart<'_>) -> String {
-    let largest = chart.values.iter().copied().fold(0.0, f64::max);
-    let top = round_axis_max(largest);
-    let mut svg = svg_header(chart.title);
-    draw_grid_lines(&mut svg, top, chart.unit);
-    let mut index = 0.0;
-    let mut points = String::new();
-    let count = chart.values.iter().fold(0.0, |count, _| count + 1.0);
-    for value in chart.values {
-        let x = MARGIN_LEFT + (index + 0.5) / f64::max(count, 1.0) * (CHART_WIDTH - MARGIN_LEFT);
-        let y = CHART_HEIGHT - MARGIN_BOTTOM - value / top * (CHART_HEIGHT - MARGIN_BOTTOM - MARGIN_TOP);
-        let _infallible = write!(points, "{x:.1},{y:.1} ");
-        index += 1.0;
+/// Draws values that are `step_seconds` apart as a line, with the area below it filled.
+pub fn render_line_chart(title: &str, unit: &str, values: &[f64], step_seconds: f64) -> String {
+    let top = round_axis_max(values.iter().copied().fold(0.0, f64::max));
+    let mut svg = start_chart(title, top, unit);
+    let (count, mut points) = (to_f64(values.len() as u64), String::new());
+    for (index, value) in (0..).zip(values) {
+        let x = MARGIN_LEFT + (to_f64(index) + 0.5) / count * (CHART_WIDTH - MARGIN_LEFT);
+        let _infallible = write!(points, "{x:.1},{:.1} ", y_of(value / top));
     }
     let base = CHART_HEIGHT - MARGIN_BOTTOM;
     let _infallible = writeln!(
@@ -91,7 +72,7 @@ pub fn render_line_chart(chart: &TimeSeriesChart<'_>) -> String {
     for quarter in [0.0, 0.25, 0.5, 0.75, 1.0] {
         let x = MARGIN_LEFT + quarter * (CHART_WIDTH - MARGIN_LEFT);
         let anchor = if quarter < 1.0 { "start" } else { "end" };
-        let seconds = format_compact_number(count * chart.step_seconds * quarter);
+        let seconds = format_compact_number(count * step_seconds * quarter);
         let y = CHART_HEIGHT - 8.0;
         let _infallible = writeln!(svg, "<text x=\"{x:.1}\" y=\"{y}\" class=\"{anchor}\">{seconds} s</text>");
     }
@@ -105,11 +86,8 @@ pub fn render_scaling_chart(title: &str, unit: &str, points: &[[f64; 3]]) -> Str
         round_axis_max(points.iter().map(|[_, measured, ideal]| measured.max(*ideal)).fold(0.0, f64::max));
     let nodes_max = points.iter().map(|point| point[0]).fold(1.0, f64::max);
     let x_of = |nodes: f64| MARGIN_LEFT + nodes / nodes_max * (CHART_WIDTH - MARGIN_LEFT - 40.0);
-    let y_of = |value: f64| {
-        CHART_HEIGHT - MARGIN_BOTTOM - value.max(0.0) / top * (CHART_HEIGHT - MARGIN_BOTTOM - MARGIN_TOP)
-    };
-    let mut svg = svg_header(title);
-    draw_grid_lines(&mut svg, top, unit);
+    let y_of = |value: f64| y_of(value.max(0.0) / top);
+    let mut svg = start_chart(title, top, unit);
     for (class, column) in [("ideal", 2), ("line", 1)] {
         let path = points.iter().map(|point| format!("{:.1},{:.1}", x_of(point[0]), y_of(point[column])));
         let path = path.collect::<Vec<_>>().join(" ");
@@ -131,10 +109,8 @@ pub fn render_scaling_chart(title: &str, unit: &str, points: &[[f64; 3]]) -> Str
 /// Draws a bar chart with one bar per name.
 pub fn render_bar_chart(title: &str, unit: &str, values: &[(&str, f64)]) -> String {
     let top = round_axis_max(values.iter().map(|(_, value)| *value).fold(0.0, f64::max));
-    let mut svg = svg_header(title);
-    draw_grid_lines(&mut svg, top, unit);
-    let count = values.iter().fold(0.0, |count, _| count + 1.0);
-    let slot_width = (CHART_WIDTH - MARGIN_LEFT) / f64::max(count, 1.0);
+    let mut svg = start_chart(title, top, unit);
+    let slot_width = (CHART_WIDTH - MARGIN_LEFT) / to_f64(values.len() as u64);
     let mut x = MARGIN_LEFT;
     for (name, value) in values {
         let height = value / top * (CHART_HEIGHT - MARGIN_BOTTOM - MARGIN_TOP);
@@ -165,15 +141,7 @@ mod tests {
 
     #[test]
     fn empty_series_renders_an_empty_chart() {
-        assert!(
-            render_line_chart(&TimeSeriesChart {
-                title: "nothing",
-                unit: "/s",
-                values: &[],
-                step_seconds: 0.1
-            })
-            .ends_with("</svg>\n")
-        );
+        assert!(render_line_chart("nothing", "/s", &[], 0.1).ends_with("</svg>\n"));
         assert!(render_bar_chart("nothing", "ms", &[]).contains("<title>nothing</title>"));
     }
 }

@@ -8,30 +8,6 @@ use crate::measure::{ratio_or_zero, to_f64};
 use crate::report::{RunReport, format_thousands, rate_unit};
 use std::fmt::Write as _;
 
-/// A metric's values in the two benchmark runs that are being compared.
-#[derive(Clone, PartialEq, Debug)]
-pub struct ComparedMetric {
-    /// The metric's name and unit.
-    pub name: String,
-    /// The value in the first run.
-    pub first_run_value: f64,
-    /// The value in the second run.
-    pub second_run_value: f64,
-}
-
-impl ComparedMetric {
-    /// Returns the second value divided by the first, or `None` if the first is zero.
-    pub fn ratio(&self) -> Option<f64> {
-        (self.first_run_value > 0.0).then(|| self.second_run_value / self.first_run_value)
-    }
-
-    /// Formats the name, both values and the ratio.
-    pub(crate) fn cells(&self) -> [String; 4] {
-        let ratio = self.ratio().map_or(String::new(), |ratio| format!("{ratio:.2}"));
-        [self.name.clone(), format_value(self.first_run_value), format_value(self.second_run_value), ratio]
-    }
-}
-
 /// Extracts a metric from a report, if present.
 type MetricFn = fn(&RunReport) -> Option<f64>;
 
@@ -64,14 +40,12 @@ fn microseconds_per_event(seconds: f64, report: &RunReport) -> Option<f64> {
     some_if_positive(ratio_or_zero(seconds * 1e6, to_f64(report.measured_transfers)))
 }
 
-/// Returns every metric that both reports contain.
-pub fn compared_metrics(first: &RunReport, second: &RunReport) -> Vec<ComparedMetric> {
+/// Returns a row for each metric that both reports have: its name, both values, and the second divided by the first.
+pub(crate) fn compared_metrics(first: &RunReport, second: &RunReport) -> Vec<[String; 4]> {
     let both = metric_extractors().into_iter().filter_map(|(name, metric)| {
-        Some(ComparedMetric {
-            name: name.to_owned(),
-            first_run_value: metric(first)?,
-            second_run_value: metric(second)?,
-        })
+        let (first, second) = (metric(first)?, metric(second)?);
+        let ratio = if first > 0.0 { format!("{:.2}", second / first) } else { String::new() };
+        Some([name.to_owned(), format_value(first), format_value(second), ratio])
     });
     both.collect()
 }
@@ -132,8 +106,7 @@ pub fn format_comparison(first_report: &RunReport, second_report: &RunReport) ->
         let _infallible = writeln!(out, "  {name:<24}{first_run_value}  |  {second_run_value}");
     }
     let _infallible = writeln!(out, "\n  {:<24}{:>14}{:>14}{:>9}", "", "first", "second", "ratio");
-    for row in compared_metrics(first_report, second_report) {
-        let [name, first, second, ratio] = row.cells();
+    for [name, first, second, ratio] in compared_metrics(first_report, second_report) {
         let _infallible = writeln!(out, "  {name:<24}{first:>14}{second:>14}{ratio:>9}");
     }
     out
@@ -167,8 +140,8 @@ mod tests {
         let (first, second) =
             (sample_report(1_000_000, 50.0), RunReport { clients: 8, ..sample_report(1_500_000, 25.0) });
         let rows = compared_metrics(&first, &second);
-        let ratio = |name: &str| rows.iter().find(|row| row.name == name).and_then(ComparedMetric::ratio);
-        assert_eq!((ratio("per second"), ratio("p99 ms")), (Some(1.5), Some(0.5)));
+        let ratio = |name: &str| rows.iter().find(|row| row[0] == name).map(|row| row[3].as_str());
+        assert_eq!((ratio("per second"), ratio("p99 ms")), (Some("1.50"), Some("0.50")));
         assert_eq!(differing_parameters(&first, &second), [("clients", "0".to_owned(), "8".to_owned())]);
         let text = format_comparison(&first, &second);
         assert!(text.contains("1000000") && text.contains("1.50"), "{text}");
@@ -191,8 +164,11 @@ mod tests {
     fn report_is_read_from_the_last_line() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("run.json");
-        std::fs::write(&path, format!("a word before\n{}\n\n", sample_report(7, 1.0).to_json().unwrap()))
-            .unwrap();
+        std::fs::write(
+            &path,
+            format!("a word before\n{}\n\n", serde_json::to_string(&sample_report(7, 1.0)).unwrap()),
+        )
+        .unwrap();
         assert_eq!(crate::cost::read_report(&path).unwrap().transfers_per_second, Some(7));
         std::fs::write(&path, "nothing").unwrap();
         assert!(crate::cost::read_report(&path).unwrap_err().to_string().contains("is not a report"));

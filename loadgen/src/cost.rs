@@ -9,8 +9,8 @@
 //! All other layers of a bank's IT are deliberately excluded. They are listed with the result, so that it is
 //! not mistaken for the total cost.
 
-use crate::capacity::{CapacityModel, LinearShardCost};
-use crate::error::{LoadError, LoadResult};
+use crate::capacity::CapacityModel;
+use crate::error::{LoadError, LoadResult, file_error};
 use crate::measure::ratio_or_zero;
 use crate::report::RunReport;
 use serde::{Deserialize, Serialize};
@@ -345,23 +345,20 @@ pub struct InputSensitivity {
 /// A function that doubles one input of the cost model.
 type DoubleInputFn = fn(&mut CapacityModel, &mut Prices);
 
-fn double_linear_cost(line: LinearShardCost) -> LinearShardCost {
-    LinearShardCost { fixed_cost: line.fixed_cost * 2.0, cost_per_shard: line.cost_per_shard * 2.0, ..line }
-}
-
 /// Returns each input of the cost model with the cost per account and year that doubling it would give.
 pub fn input_sensitivities(capacity: &CapacityModel, prices: &Prices) -> Vec<InputSensitivity> {
     let usage = &prices.usage;
     let cpu = capacity.cpu_per_transfer.cost_at_shards(usage.shards_per_node) * 1e6;
     let mut all: Vec<(&'static str, f64, DoubleInputFn)> = vec![
         ("measured: memory bytes per account", capacity.memory_per_account.mean, |m, _| {
-            m.memory_per_account = m.memory_per_account.scaled(2.0);
+            m.memory_per_account.mean *= 2.0;
         }),
         ("measured: disk bytes per transfer", capacity.disk_per_transfer.mean, |m, _| {
-            m.disk_per_transfer = m.disk_per_transfer.scaled(2.0);
+            m.disk_per_transfer.mean *= 2.0;
         }),
         ("measured: CPU microseconds per transfer and replica", cpu, |m, _| {
-            m.cpu_per_transfer = double_linear_cost(m.cpu_per_transfer);
+            m.cpu_per_transfer.fixed_cost *= 2.0;
+            m.cpu_per_transfer.cost_per_shard *= 2.0;
         }),
         ("price: node, yuan per year", prices.node.yuan_per_year, |_, p| p.node.yuan_per_year *= 2.0),
         ("price: disk, yuan per gigabyte and month", prices.disk_yuan_per_gigabyte_month, |_, p| {
@@ -422,16 +419,12 @@ pub fn input_sensitivities(capacity: &CapacityModel, prices: &Prices) -> Vec<Inp
         .collect()
 }
 
-fn read_file(path: &Path) -> LoadResult<String> {
-    fen_tabular::read_document_file(path).map_err(|error| LoadError::File { path: path.to_owned(), error })
-}
-
 /// Reads a price file.
 ///
 /// # Errors
 /// Returns an error if the file cannot be read, or if a field is missing, unknown or not a positive number.
 pub fn read_prices(path: &Path) -> LoadResult<Prices> {
-    let text = read_file(path)?;
+    let text = fen_tabular::read_document_file(path).map_err(file_error(path))?;
     let invalid = |message: String| LoadError::InvalidParameter(format!("{}: {message}", path.display()));
     let prices: Prices = fen_tabular::from_toml(&text).map_err(|error| invalid(error.to_string()))?;
     let usage = &prices.usage;
@@ -473,7 +466,7 @@ pub(crate) fn read_report_from_last_line<T: serde::de::DeserializeOwned>(
     path: &Path,
     command: &str,
 ) -> LoadResult<T> {
-    let text = read_file(path)?;
+    let text = fen_tabular::read_document_file(path).map_err(file_error(path))?;
     let last = text.lines().rfind(|line| !line.trim().is_empty()).unwrap_or_default();
     serde_json::from_str(last).map_err(|error| {
         LoadError::InvalidParameter(format!(
@@ -486,7 +479,7 @@ pub(crate) fn read_report_from_last_line<T: serde::de::DeserializeOwned>(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::capacity::MeanAndRange;
+    use crate::capacity::{LinearShardCost, MeanAndRange};
 
     fn sample_prices() -> Prices {
         let node = NodePriceAndSize {

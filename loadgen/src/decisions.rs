@@ -19,7 +19,6 @@ use fen_credit::{Decider, FileError, Model, Policy};
 use fen_ledger::{AccountId, LoanNumber, ProductNumber};
 use fen_terms::{Amortisation, Money, Period, PeriodUnit, Rounding, RoundingMode};
 use fen_workflows::credit::case::CreditApplication;
-use std::fmt::Write as _;
 
 /// The number of input features of the generated credit-scoring model, as used by a lender in Shenzhen.
 const MODEL_FEATURE_COUNT: u64 = 1_200;
@@ -60,16 +59,11 @@ impl ApplicationGenerator {
     /// Creates the applicants for a seed, using `accounts` accounts numbered from `account_offset`.
     pub fn new(seed: u64, account_offset: u64, accounts: u64) -> Self {
         let mut numbers = SampleRng::new(seed);
-        let profile = |_| {
-            let mut json = String::new();
-            for number in 0..MODEL_FEATURE_COUNT {
-                let comma = if number == 0 { "" } else { ", " };
-                let value = numbers.random_feature_value().unwrap_or_else(|| "null".to_owned());
-                write!(json, "{comma}\"{}\": {value}", sample::feature_name(number))
-                    .expect("writing to a string cannot fail");
-            }
-            json
+        let mut feature = |number| {
+            let value = numbers.random_feature_value().unwrap_or_else(|| "null".to_owned());
+            format!("\"{}\": {value}", sample::feature_name(number))
         };
+        let profile = |_| (0..MODEL_FEATURE_COUNT).map(&mut feature).collect::<Vec<_>>().join(", ");
         Self {
             seed,
             account_offset,

@@ -12,9 +12,9 @@ use crate::run_dir::RunDir;
 use crate::target::{ClusterTarget, SHARED_CONNECTION_COUNT, Target};
 use crate::workload::account_id;
 use fen_api::Client;
-use fen_cluster::local::{LocalCluster, LocalClusterLayout, NodeIpAssignment};
+use fen_cluster::local::{LocalCluster, LocalClusterLayout};
 use fen_ledger::Ledger;
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use std::path::Path;
 use std::time::Duration;
 
@@ -61,22 +61,6 @@ pub enum Deployment {
     },
 }
 
-/// Reserves ports for a local cluster without TLS.
-pub(crate) fn loopback_layout(node_count: u16) -> LoadResult<LocalClusterLayout> {
-    let first_client_port = LocalClusterLayout::reserve_base_port(node_count)
-        .map_err(|error| LoadError::ChildProcess(format!("no free port: {error}")))?;
-    Ok(LocalClusterLayout {
-        node_count,
-        first_client_port,
-        is_plaintext: true,
-        ip_assignment: NodeIpAssignment::Loopback,
-    })
-}
-
-pub(crate) fn lock_cluster(processes: &Mutex<LocalCluster>) -> MutexGuard<'_, LocalCluster> {
-    processes.lock()
-}
-
 impl Deployment {
     /// Opens an empty ledger, starts and bootstraps a cluster, or connects to an existing one.
     ///
@@ -96,7 +80,7 @@ impl Deployment {
         }
         let layout = LocalClusterLayout {
             is_plaintext: plan.hosting != LedgerHosting::TlsServers,
-            ..loopback_layout(plan.replicas)?
+            ..LocalClusterLayout::on_free_ports(plan.replicas)?
         };
         let processes = LocalCluster::start(host.fen_binary, &layout.ensure_config_files(data_dir.path())?)?;
         let cluster =
@@ -163,7 +147,7 @@ impl Deployment {
                 ProcessUsage { cpu: process_cpu(), ..ProcessUsage::read_for_processes(&[std::process::id()]) }
             }
             Self::LocalNodes { processes, .. } => {
-                ProcessUsage::read_for_processes(&lock_cluster(processes).process_ids())
+                ProcessUsage::read_for_processes(&processes.lock().process_ids())
             }
         }
     }

@@ -17,10 +17,10 @@ use crate::rejections::{RejectionsByBatch, split_reply};
 use crate::stream::CommandStream;
 use crate::target::Target;
 use crate::timing::ResponseTimings;
-use crate::workload::Workload;
+use crate::workload::{Workload, batches_of};
 use crate::{NoProgress, ProgressObserver};
 use fen_connection::PendingReply;
-use fen_ledger::{Account, AccountFilter, Body, Reply};
+use fen_ledger::{Account, AccountFilter, Body, EVENTS_MAX, Reply};
 use std::collections::VecDeque;
 use std::ops::Range;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -118,7 +118,7 @@ pub fn open_accounts(
     progress: &dyn ProgressObserver,
 ) -> LoadResult<()> {
     progress.step("accounts", workload.accounts);
-    let batches = workload.account_number_ranges();
+    let batches = batches_of(workload.account_count(), EVENTS_MAX);
     open_account_batches(
         target,
         batches.map(|numbers| numbers.map(|number| workload.account(number)).collect()),

@@ -1,7 +1,7 @@
 //! Errors that prevent a run from completing. A ledger with incorrect contents is reported in the results,
 //! not as an error.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 /// An error in a load run. The message states where it occurred and how to fix it.
 #[derive(Debug, thiserror::Error)]
@@ -47,3 +47,8 @@ pub enum LoadError {
 
 /// The result type of load runs.
 pub type LoadResult<T> = Result<T, LoadError>;
+
+/// Returns a function that adds `path` to an I/O error.
+pub(crate) fn file_error(path: &Path) -> impl Fn(std::io::Error) -> LoadError + Copy {
+    move |error| LoadError::File { path: path.to_owned(), error }
+}

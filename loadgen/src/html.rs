@@ -1,6 +1,6 @@
 //! Renders a report as a single self-contained HTML file.
 
-use crate::charts::{TimeSeriesChart, render_bar_chart, render_line_chart};
+use crate::charts::{render_bar_chart, render_line_chart};
 use crate::compare;
 use crate::measure::to_f64;
 use crate::report::{RunReport, format_thousands, rate_unit, report_summary_rows, verification_summary};
@@ -95,18 +95,11 @@ pub fn comparison_page(first: &RunReport, second: &RunReport) -> String {
         page += &render_table(&["", "first", "second"], rows);
     }
     page += "<h2>Figures</h2>\n";
-    let metrics = compare::compared_metrics(first, second);
-    page +=
-        &render_table(&["", "first", "second", "ratio"], metrics.iter().map(compare::ComparedMetric::cells));
+    page += &render_table(&["", "first", "second", "ratio"], compare::compared_metrics(first, second));
     for (label, report) in [("first", first), ("second", second)] {
         let series: Vec<f64> = report.per_second_series.iter().map(|done| to_f64(*done)).collect();
         let title = format!("Throughput per second, {label}");
-        let chart = render_line_chart(&TimeSeriesChart {
-            title: &title,
-            unit: "/s",
-            values: &series,
-            step_seconds: 1.0,
-        });
+        let chart = render_line_chart(&title, "/s", &series, 1.0);
         let _infallible = writeln!(page, "<h2>{title}</h2>\n{chart}");
     }
     page + "</body></html>\n"
@@ -141,18 +134,8 @@ fn render_time_series_charts(report: &RunReport) -> String {
         complete_slices.iter().map(|slice| to_f64(slice.completed_transfers) / step_seconds).collect();
     let max_latencies: Vec<f64> =
         complete_slices.iter().map(|slice| micros_to_millis(slice.latency_us_max)).collect();
-    let rate = render_line_chart(&TimeSeriesChart {
-        title: "Transfers per second over time",
-        unit: "/s",
-        values: &rates,
-        step_seconds,
-    });
-    let tail = render_line_chart(&TimeSeriesChart {
-        title: "Maximum latency over time",
-        unit: "ms",
-        values: &max_latencies,
-        step_seconds,
-    });
+    let rate = render_line_chart("Transfers per second over time", "/s", &rates, step_seconds);
+    let tail = render_line_chart("Maximum latency over time", "ms", &max_latencies, step_seconds);
     format!(
         "<h2>Transfers per second, in intervals of 100 ms</h2>\n{rate}\
          <h2>Maximum latency in each interval of 100 ms</h2>\n{tail}"
@@ -168,13 +151,13 @@ fn render_phases(report: &RunReport) -> String {
         .collect();
     let rows = report.phases.iter().map(|phase| {
         let latency = |percentile: fn(Latency) -> f64| {
-            phase.latency_ms.map_or(String::new(), |latency| format!("{:.2}", percentile(latency)))
+            phase.latency_ms.map_or_default(|latency| format!("{:.2}", percentile(latency)))
         };
         [
             phase.name.clone(),
             format_thousands(phase.completed_operations),
             format!("{:.2}", phase.seconds),
-            phase.per_second.map_or(String::new(), format_thousands),
+            phase.per_second.map_or_default(format_thousands),
             latency(|latency| latency.p50),
             latency(|latency| latency.p99),
         ]

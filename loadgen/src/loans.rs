@@ -166,25 +166,16 @@ impl Borrowers {
 
     /// Returns the deposit accounts in chunks that each fit into one command.
     pub fn account_batches(&self) -> impl Iterator<Item = Vec<Account>> + use<> {
-        let base = self.number_offset;
-        batches_of(self.count, fen_ledger::EVENTS_MAX)
-            .map(move |numbers| numbers.map(|number| new_borrower_account(base + number)).collect())
+        let (borrowers, flags) = (*self, AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS);
+        let template =
+            Account { ledger: CNY_LEDGER, code: DEPOSIT_ACCOUNT_CODE, flags, ..Account::default() };
+        let account = move |number| Account { id: borrowers.account_id(number), ..template };
+        batches_of(self.count, fen_ledger::EVENTS_MAX).map(move |numbers| numbers.map(account).collect())
     }
 }
 
 /// The id of the loan product.
 pub const PRODUCT_ID: ProductNumber = ProductNumber(101);
-
-/// Builds a borrower's deposit account, which cannot be overdrawn.
-fn new_borrower_account(number: u64) -> Account {
-    Account {
-        id: AccountId::new(customer_id_prefix(number) | 1),
-        ledger: CNY_LEDGER,
-        code: DEPOSIT_ACCOUNT_CODE,
-        flags: AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS,
-        ..Account::default()
-    }
-}
 
 /// Returns a customer's id prefix, distributed like a hash. The lower 64 bits number the customer's accounts
 /// and loans.

@@ -10,21 +10,22 @@
 mod affinity;
 
 use crate::ProgressObserver;
-use crate::deployment::loopback_layout;
 use crate::error::{LoadError, LoadResult};
 use crate::measure::{ProcessUsage, to_f64};
 use crate::run_dir::RunDir;
 use crate::target::{ClusterTarget, Target as _};
 use crate::workload::{CNY_LEDGER, account_id, build_account, uuid_v7_from_sequence};
 use affinity::CpuAffinityGuard;
+use clap::builder::TypedValueParser as _;
+use clap::{Args, value_parser};
 use fen_api::error::error_code_for_grpc_code;
 use fen_api::wire::ledger_client::LedgerClient;
 use fen_api::{ErrorCode, records, wire};
-use fen_cluster::local::LocalCluster;
+use fen_cluster::local::{LocalCluster, LocalClusterLayout};
 use fen_ledger::{AccountId, Amount, Code, CreateTransferStatus, EVENTS_MAX, Transfer, TransferId};
 use serde::Serialize;
 use std::fmt;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::pin::Pin;
 use std::time::Duration;
 use tokio::task::JoinSet;
@@ -52,14 +53,17 @@ const BACKLOG_TRANSFERS_MAX: u32 = 4_000_000;
 const BACKLOG_COMMANDS_MAX: u32 = 65_536;
 
 /// The parameters of `fen bench overload`.
-#[derive(Clone, Copy, Debug)]
-pub struct OverloadPlan<'a> {
+#[derive(Args, Debug)]
+pub struct OverloadPlan {
     /// Transfers per command.
-    pub batch_size: u32,
-    /// The duration of each capacity measurement and of each overload phase.
-    pub duration: Duration,
-    /// The data directory, or `None` for a temporary one.
-    pub data_dir: Option<&'a Path>,
+    #[arg(long, default_value_t = 100)]
+    batch: u32,
+    /// Measure for this long.
+    #[arg(long, value_name = "SECONDS", default_value = "10", value_parser = value_parser!(u64).range(1..=86_400).map(Duration::from_secs))]
+    duration: Duration,
+    /// Keep the ledger in this directory, which must be new or empty.
+    #[arg(long, value_name = "DIR")]
+    data: Option<PathBuf>,
 }
 
 /// The results of `fen bench overload`. Rates are transfers per second.
@@ -211,12 +215,12 @@ fn are_all_created(reply: &wire::PackedResults) -> bool {
 /// arrives.
 async fn offer_load(
     send: &mut SendBatchFn,
-    plan: &OverloadPlan<'_>,
+    plan: &OverloadPlan,
     interval: Option<Duration>,
 ) -> OutcomeCounts {
     let window = match interval {
-        Some(_) => (BACKLOG_TRANSFERS_MAX / plan.batch_size).min(BACKLOG_COMMANDS_MAX),
-        None => (CLOSED_LOOP_TRANSFERS_IN_FLIGHT / plan.batch_size).min(CLOSED_LOOP_COMMANDS_MAX),
+        Some(_) => (BACKLOG_TRANSFERS_MAX / plan.batch).min(BACKLOG_COMMANDS_MAX),
+        None => (CLOSED_LOOP_TRANSFERS_IN_FLIGHT / plan.batch).min(CLOSED_LOOP_COMMANDS_MAX),
     } as usize;
     let (start, mut in_flight, mut counts) = (Instant::now(), JoinSet::new(), OutcomeCounts::default());
     let mut due = start;
@@ -275,17 +279,16 @@ fn verify_ledger_and_replicas(
 /// # Errors
 /// Returns an error if a parameter is out of range, or if the data directory, a process or the cluster fails.
 pub fn run_overload_benchmark(
-    plan: &OverloadPlan<'_>,
+    plan: &OverloadPlan,
     program: &Path,
     progress: &dyn ProgressObserver,
 ) -> LoadResult<OverloadReport> {
-    if !(1..=EVENTS_MAX).contains(&(plan.batch_size as usize)) {
+    if !(1..=EVENTS_MAX).contains(&(plan.batch as usize)) {
         return Err(LoadError::InvalidParameter(format!("--batch must be 1 to {EVENTS_MAX}")));
     }
-    let data_dir = RunDir::open(plan.data_dir)?;
-    let layout = loopback_layout(3)?;
-    let processes =
-        LocalCluster::start_with_log_files(program, &layout.ensure_config_files(data_dir.path())?)?;
+    let data_dir = RunDir::open(plan.data.as_deref())?;
+    let files = LocalClusterLayout::on_free_ports(3)?.ensure_config_files(data_dir.path())?;
+    let processes = LocalCluster::start_with_log_files(program, &files)?;
     let admin = ClusterTarget::connect_local(&processes)?;
     admin.block_on(processes.bootstrap(1))?;
     let ids: Vec<AccountId> = (0..ACCOUNT_COUNT).map(account_id).collect();
@@ -293,14 +296,12 @@ pub fn run_overload_benchmark(
         admin.next_client().create_accounts(&(0..ACCOUNT_COUNT).map(build_account).collect::<Vec<_>>()),
     )?;
     let (_, process, _, address) = processes.node_details(admin.wait_for_local_leader(&processes, 1)?);
-    let mut send =
-        admin.block_on(connect_to_leader_without_retries(&address.to_string(), plan.batch_size))?;
+    let mut send = admin.block_on(connect_to_leader_without_retries(&address.to_string(), plan.batch))?;
     let peak_memory = || ProcessUsage::read_for_processes(process.as_slice()).resident_peak_bytes;
     let terms = || -> LoadResult<u64> {
         Ok(admin.block_on(admin.next_client().status())?.groups.iter().map(|group| group.term).sum())
     };
-    let rate =
-        |commands: u64, time: Duration| to_f64(commands) * f64::from(plan.batch_size) / time.as_secs_f64();
+    let rate = |commands: u64, time: Duration| to_f64(commands) * f64::from(plan.batch) / time.as_secs_f64();
 
     let separate_cpus = CpuAffinityGuard::divide_cpus_with_nodes(&processes.process_ids());
     let (mut closed, mut open) = (OutcomeCounts::default(), OutcomeCounts::default());
@@ -315,7 +316,7 @@ pub fn run_overload_benchmark(
         let capacity = rate(counts.within_deadline + counts.late, counts.elapsed);
         if capacity > 0.0 {
             progress.step("overload", 1);
-            let interval = Duration::from_secs_f64(f64::from(plan.batch_size) / (OVERLOAD_FACTOR * capacity));
+            let interval = Duration::from_secs_f64(f64::from(plan.batch) / (OVERLOAD_FACTOR * capacity));
             open.add_counts(&admin.block_on(offer_load(&mut send, plan, Some(interval))));
         }
     }
@@ -326,7 +327,7 @@ pub fn run_overload_benchmark(
     let (memory, elections) = (peak_memory(), terms()?.saturating_sub(terms_before));
 
     progress.step("verify", 1);
-    let verification_errors = verify_ledger_and_replicas(&admin, &ids, [&closed, &open], plan.batch_size)?;
+    let verification_errors = verify_ledger_and_replicas(&admin, &ids, [&closed, &open], plan.batch)?;
     if !verification_errors.is_empty() {
         return Ok(OverloadReport { verification_errors, ..OverloadReport::default() });
     }

@@ -29,7 +29,7 @@ pub(crate) struct ProcessedPaymentFile {
     pub(crate) progress: BatchProgress,
 }
 
-pub(crate) fn payment_file_run_error(error: &dyn std::fmt::Display) -> LoadError {
+fn payment_file_run_error(error: impl std::fmt::Display) -> LoadError {
     LoadError::ChildProcess(error.to_string())
 }
 
@@ -50,8 +50,7 @@ impl FileSubmission<'_> {
     /// Copies and validates the file, and returns its record for the ledger's registry of payment files.
     pub(crate) fn validate(&self, books: &(dyn PaymentLedger + Sync)) -> LoadResult<BatchFile> {
         let Self { path, message_id: name, today, .. } = *self;
-        let rules =
-            PaymentFileRules::parse(self.rules_toml).map_err(|reason| payment_file_run_error(&reason))?;
+        let rules = PaymentFileRules::parse(self.rules_toml).map_err(payment_file_run_error)?;
         let submission = Submission {
             submitted_by: "bench",
             default_message_id: Some(name),
@@ -62,7 +61,7 @@ impl FileSubmission<'_> {
         };
         let file_store = FileStore::new(self.store_dir.to_owned());
         let validated = file_store.validate_and_store(books, path, &rules, &submission, &mut |_| {});
-        Ok(validated.map_err(|error| payment_file_run_error(&error))?.registry_record)
+        Ok(validated.map_err(payment_file_run_error)?.registry_record)
     }
 
     /// Registers the validated file and executes its items.
@@ -73,16 +72,16 @@ impl FileSubmission<'_> {
         on_progress: &dyn Fn(u64),
     ) -> LoadResult<BatchProgress> {
         let reply = books.registry(&BatchOperation::Enter(Box::new(file)));
-        let entry = reply.map_err(|error| payment_file_run_error(&error))?.entry;
+        let entry = reply.map_err(payment_file_run_error)?.entry;
         let entry = entry
             .ok_or_else(|| LoadError::ChildProcess("the registry did not accept the file".to_owned()))?;
         let file_store = FileStore::new(self.store_dir.to_owned());
-        let stored = file_store.open_entry(&entry).map_err(|error| payment_file_run_error(&error))?;
+        let stored = file_store.open_entry(&entry).map_err(payment_file_run_error)?;
         let mut seen = 0;
         let finished = stored.execute(books, &entry, self.today, &mut |progress| {
             on_progress(progress.position.saturating_sub(seen));
             seen = progress.position;
         });
-        Ok(finished.map_err(|error| payment_file_run_error(&error))?.progress)
+        Ok(finished.map_err(payment_file_run_error)?.progress)
     }
 }

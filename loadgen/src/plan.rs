@@ -393,7 +393,7 @@ impl BenchmarkPlan {
             batch_size: self.batch_size,
             in_flight_per_client: self.in_flight,
             commands_per_second: self.commands_per_second,
-            id_scheme: self.id_scheme.name().to_owned(),
+            id_scheme: crate::value_name(&self.id_scheme),
             account_distribution: crate::value_name(&self.account_distribution),
             has_random_user_data: self.record_fields == RecordFields::Filled,
             all_loans_due_same_day: self.all_loans_due_same_day,

@@ -225,16 +225,6 @@ pub(crate) fn round_to_tenth(value: f64) -> f64 {
     (value * 10.0).round() / 10.0
 }
 
-impl RunReport {
-    /// Serializes the report as one line of JSON.
-    ///
-    /// # Errors
-    /// Never fails in practice, since every field can be represented in JSON.
-    pub fn to_json(&self) -> Result<String, serde_json::Error> {
-        serde_json::to_string(self)
-    }
-}
-
 /// Formats a number with thousands separators: `1234567` becomes `1,234,567`.
 pub fn format_thousands(number: u64) -> String {
     fen_terms::shown::group_thousands(&number.to_string())
@@ -284,7 +274,7 @@ pub(crate) fn report_summary_rows(report: &RunReport) -> Vec<(&'static str, Stri
                 report.in_flight_per_client,
                 report
                     .commands_per_second
-                    .map_or(String::new(), |rate| format!(" at {} commands/s", format_thousands(rate))),
+                    .map_or_default(|rate| format!(" at {} commands/s", format_thousands(rate))),
                 report.id_scheme,
                 if report.has_random_user_data { "filled" } else { "zero" },
                 report.seed
@@ -361,7 +351,7 @@ fn payment_file_summary_rows(file: &PaymentFileSummary, report: &RunReport) -> V
     };
     let rate = file
         .contended_items_per_second
-        .map_or(String::new(), |rate| format!(" at {} items/s", format_thousands(rate)));
+        .map_or_default(|rate| format!(" at {} items/s", format_thousands(rate)));
     vec![
         (
             "file",
@@ -389,7 +379,7 @@ fn describe_accounts(report: &RunReport) -> String {
         return format!("{} borrowers with an account and a loan each{due}", format_thousands(report.loans));
     }
     let cross_shard =
-        report.cross_shard_percent.map_or(String::new(), |percent| format!(", {percent} % cross-shard"));
+        report.cross_shard_percent.map_or_default(|percent| format!(", {percent} % cross-shard"));
     let rejected = match report.rejected_percent {
         0 => String::new(),
         percent => format!(", {percent} % to be rejected"),
@@ -402,10 +392,10 @@ fn describe_accounts(report: &RunReport) -> String {
 }
 
 fn format_phase_summary(phase: &Phase) -> String {
-    let rate = phase.per_second.map_or(String::new(), |rate| format!(", {}/s", format_thousands(rate)));
+    let rate = phase.per_second.map_or_default(|rate| format!(", {}/s", format_thousands(rate)));
     let tail = phase
         .latency_ms
-        .map_or(String::new(), |latency| format!("; p50 {:.2}, p99 {:.2} ms", latency.p50, latency.p99));
+        .map_or_default(|latency| format!("; p50 {:.2}, p99 {:.2} ms", latency.p50, latency.p99));
     format!(
         "{}: {} in {:.2} s{rate}{tail}",
         phase.name,
@@ -429,8 +419,8 @@ fn format_disk_usage_summary(report: &RunReport) -> String {
     let record = if report.loans > 0 { "per borrower" } else { "per transfer" };
     let text =
         format!("{} ({}); {bytes_per_item} bytes {record}", format_size(report.disk_bytes), parts.join(", "));
-    let written = report.written_bytes_per_record.map_or(String::new(), |bytes| format!(", {bytes} written"));
-    let sent = report.network_bytes_per_record.map_or(String::new(), |bytes| format!("; {bytes} sent"));
+    let written = report.written_bytes_per_record.map_or_default(|bytes| format!(", {bytes} written"));
+    let sent = report.network_bytes_per_record.map_or_default(|bytes| format!("; {bytes} sent"));
     text + &written + &sent
 }
 
@@ -481,7 +471,7 @@ mod tests {
     fn report_round_trips_through_json() {
         let report =
             RunReport { scenario: "transfers".to_owned(), measured_transfers: 7, ..RunReport::default() };
-        let decoded: RunReport = serde_json::from_str(&report.to_json().unwrap()).unwrap();
+        let decoded: RunReport = serde_json::from_str(&serde_json::to_string(&report).unwrap()).unwrap();
         assert_eq!(decoded, report);
         assert!(report.to_string().contains("NOT VERIFIED"));
     }

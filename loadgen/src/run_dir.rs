@@ -103,7 +103,7 @@ fn install_signal_handler() {
                 return;
             }
             // The lock is held until the exit, so that the run cannot create anything more.
-            let mut resources = crate::teardown::lock_teardown_registry();
+            let mut resources = crate::teardown::TEARDOWN_REGISTRY.lock();
             resources.kill_processes_and_remove_cgroups();
             for path in TEMP_DIRS.lock().iter() {
                 let try_remove = |_: &usize| std::fs::remove_dir_all(path).is_ok() || !path.exists();

@@ -5,7 +5,7 @@
 //! **Invariants.** A registered process is a child that has not been reaped, so its id cannot belong to another
 //! process. A registered cgroup was created by this process. At most one scale-out run is active at a time.
 
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use rustix::process::{Pid, Signal, kill_process};
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
@@ -14,18 +14,13 @@ use std::time::{Duration, Instant};
 const CGROUP_REMOVE_TIMEOUT: Duration = Duration::from_secs(30);
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
-static TEARDOWN_REGISTRY: Mutex<TeardownRegistry> =
+pub(crate) static TEARDOWN_REGISTRY: Mutex<TeardownRegistry> =
     Mutex::new(TeardownRegistry { processes: Vec::new(), cgroups: Vec::new() });
 
 /// The node processes to kill and the cgroups to remove when a scale-out run ends or is interrupted.
 pub(crate) struct TeardownRegistry {
     pub(crate) processes: Vec<u32>,
     pub(crate) cgroups: Vec<PathBuf>,
-}
-
-/// Locks the process-wide list of node processes and cgroups to clean up.
-pub(crate) fn lock_teardown_registry() -> MutexGuard<'static, TeardownRegistry> {
-    TEARDOWN_REGISTRY.lock()
 }
 
 /// Sends a signal to a child process. The error for a process that has exited is ignored.

@@ -62,14 +62,6 @@ impl ResponseTimings {
         }
     }
 
-    /// Merges later measurements, shifting their time series by `after`: the time between the two starts.
-    pub fn append(&mut self, later: &Self, after: Duration) {
-        let shift = usize::try_from(after.as_millis() / TIME_SERIES_INTERVAL.as_millis()).unwrap_or(0);
-        let mut time_series = vec![TimeSeriesPoint::default(); shift];
-        time_series.extend_from_slice(&later.time_series);
-        self.merge(&Self { histogram: later.histogram.clone(), time_series });
-    }
-
     /// Returns the number of responses recorded.
     pub fn response_count(&self) -> u64 {
         self.histogram.len()

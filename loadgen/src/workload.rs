@@ -7,8 +7,7 @@
 use clap::ValueEnum;
 use fen_book::home::{Home, SLOTS, home};
 use fen_ledger::{
-    Account, AccountFlags, AccountId, Amount, Code, EVENTS_MAX, LedgerCode, Transfer, TransferFlags,
-    TransferId,
+    Account, AccountFlags, AccountId, Amount, Code, LedgerCode, Transfer, TransferFlags, TransferId,
 };
 use serde::{Deserialize, Serialize};
 use std::ops::Range;
@@ -63,16 +62,6 @@ pub enum IdScheme {
     Time,
     /// Random 128 bits.
     Random,
-}
-
-impl IdScheme {
-    /// Returns the id scheme's name on the command line and in reports.
-    pub const fn name(self) -> &'static str {
-        match self {
-            Self::Time => "time",
-            Self::Random => "random",
-        }
-    }
 }
 
 /// The distribution from which a transfer's accounts are chosen.
@@ -354,11 +343,6 @@ impl Workload {
     /// Returns whether this is the unfunded account, which is never credited and cannot be overdrawn.
     fn is_unfunded(&self, number: u64) -> bool {
         number == self.accounts
-    }
-
-    /// Returns all account numbers, in ranges that each fit into one command.
-    pub fn account_number_ranges(&self) -> impl Iterator<Item = Range<u64>> + use<> {
-        batches_of(self.account_count(), EVENTS_MAX)
     }
 
     /// Returns the generated transfers of a batch, with their ids.

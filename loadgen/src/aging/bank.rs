@@ -6,7 +6,7 @@ use crate::NoProgress;
 use crate::drive::{open_account_batches, send_setup_commands};
 use crate::error::LoadResult;
 use crate::scenario::lending::{close_days, create_product};
-use crate::workload::{CNY_LEDGER, batches_of, build_account};
+use crate::workload::{CNY_LEDGER, IdScheme, batches_of, build_account};
 use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOperation};
 use fen_book::loan::order::{LoanAction, LoanOperation, Opening};
 use fen_book::loan::portfolio::Portfolio;
@@ -45,6 +45,7 @@ enum GeneratedIdKind {
 }
 
 /// Generates the loan operations of a simulated microloan bank day by day, and counts them for verification.
+#[derive(Default)]
 pub(super) struct AgingBank {
     borrowers: u64,
     has_random_ids: bool,
@@ -62,15 +63,7 @@ fn business_date_of_day(day: u64) -> BusinessDate {
 
 impl AgingBank {
     pub(super) fn new(plan: &AgingPlan) -> Self {
-        let (borrowers, has_random_ids) = (plan.loans, plan.has_random_ids);
-        Self {
-            borrowers,
-            has_random_ids,
-            closed_day_count: 0,
-            disbursed_loans: 0,
-            written_off_loans: 0,
-            problems: Vec::new(),
-        }
+        Self { borrowers: plan.loans, has_random_ids: plan.ids == IdScheme::Random, ..Self::default() }
     }
 
     fn borrower_account_id(&self, number: u64) -> AccountId {

@@ -6,8 +6,9 @@
 
 use super::sandbox::Sandbox;
 use super::{POLL_INTERVAL, RECOVERY_TIMEOUT};
-use crate::error::{LoadError, LoadResult};
+use crate::error::{LoadError, LoadResult, file_error};
 use crate::target::ClusterTarget;
+use crate::workload::WorkloadRng;
 use fen_api::wire;
 use fen_cluster::local::LocalCluster;
 use std::fs::File;
@@ -116,19 +117,15 @@ impl ChaosFault {
 }
 
 /// A seeded random number generator (`SplitMix64`).
-pub(super) struct ChaosRng(pub u64);
+pub(super) struct ChaosRng(WorkloadRng);
 
 impl ChaosRng {
-    pub(super) fn next_below(&mut self, limit: u64) -> u64 {
-        self.0 = self.0.wrapping_add(0x9E37_79B9_7F4A_7C15);
-        let mut mixed = self.0;
-        mixed = (mixed ^ (mixed >> 30)).wrapping_mul(0xBF58_476D_1CE4_E5B9);
-        mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94D0_49BB_1331_11EB);
-        (mixed ^ (mixed >> 31)) % limit.max(1)
+    pub(super) fn new(seed: u64) -> Self {
+        Self(WorkloadRng::for_item(seed, u64::MAX))
     }
 
     pub(super) fn random_index(&mut self, length: usize) -> usize {
-        let value = self.next_below(length as u64);
+        let value = self.0.next_below(length as u64);
         usize::try_from(value).expect("a number below a usize length fits in usize")
     }
 
@@ -140,7 +137,7 @@ impl ChaosRng {
     }
 
     fn random_duration(&mut self, from_ms: u64, to_ms: u64) -> Duration {
-        Duration::from_millis(from_ms + self.next_below(to_ms - from_ms + 1))
+        Duration::from_millis(from_ms + self.0.next_below(to_ms - from_ms + 1))
     }
 
     pub(super) fn sleep_random_ms(&mut self, from_ms: u64, to_ms: u64) {
@@ -176,11 +173,12 @@ pub(super) struct FaultInjector<'a> {
 }
 
 impl FaultInjector<'_> {
-    /// Injects a fault that targets `shard`, then heals it.
+    /// Injects a fault that targets one of the first `shards` shards, then heals it.
     ///
     /// # Errors
     /// Returns an error if the fault cannot be injected or recovery times out.
-    pub(super) fn inject_and_heal(&mut self, fault_kind: ChaosFault, shard: u32) -> LoadResult<()> {
+    pub(super) fn inject_and_heal(&mut self, fault_kind: ChaosFault, shards: u32) -> LoadResult<()> {
+        let shard = self.rng.choose(1..=shards);
         let size = self.node_processes.node_count();
         let leader_index = self.cluster.wait_for_local_leader(self.node_processes, shard)?;
         let follower_index = (leader_index + 1 + self.rng.random_index(size - 1)) % size;
@@ -310,7 +308,7 @@ impl FaultInjector<'_> {
     /// Repeatedly writes and syncs a file next to the nodes' data directories.
     fn keep_disk_busy(&mut self) -> LoadResult<()> {
         let busy_file = self.node_processes.data_directory(1).with_file_name("busy");
-        let fault = |error| LoadError::File { path: busy_file.clone(), error };
+        let fault = file_error(&busy_file);
         let (chunk, deadline) =
             (vec![0x5a_u8; 8 << 20], Instant::now() + self.rng.random_duration(1_000, 5_000));
         while Instant::now() < deadline {
@@ -409,12 +407,11 @@ fn sandbox_required_error() -> LoadError {
 
 /// Lists the non-empty files in a directory, recursively.
 fn list_files(dir: &Path) -> LoadResult<Vec<PathBuf>> {
-    let fault = |path: &Path, error: std::io::Error| LoadError::File { path: path.to_owned(), error };
     let (mut files, mut dirs) = (Vec::new(), vec![dir.to_owned()]);
     while let Some(dir) = dirs.pop() {
-        for entry in std::fs::read_dir(&dir).map_err(|error| fault(&dir, error))? {
-            let entry = entry.map_err(|error| fault(&dir, error))?;
-            let metadata = entry.metadata().map_err(|error| fault(&entry.path(), error))?;
+        for entry in std::fs::read_dir(&dir).map_err(file_error(&dir))? {
+            let entry = entry.map_err(file_error(&dir))?;
+            let metadata = entry.metadata().map_err(file_error(&entry.path()))?;
             if metadata.is_dir() {
                 dirs.push(entry.path());
             } else if metadata.len() > 0 {
@@ -431,10 +428,10 @@ fn list_files(dir: &Path) -> LoadResult<Vec<PathBuf>> {
 fn flip_bit(path: &Path, rng: &mut ChaosRng) -> LoadResult<()> {
     let mut try_flip = || -> std::io::Result<()> {
         let file = File::options().read(true).write(true).open(path)?;
-        let (offset, mut byte) = (rng.next_below(file.metadata()?.len()), [0_u8]);
+        let (offset, mut byte) = (rng.0.next_below(file.metadata()?.len()), [0_u8]);
         file.read_exact_at(&mut byte, offset)?;
-        byte[0] ^= 1 << rng.next_below(8);
+        byte[0] ^= 1 << rng.0.next_below(8);
         file.write_all_at(&byte, offset)
     };
-    try_flip().map_err(|error| LoadError::File { path: path.to_owned(), error })
+    try_flip().map_err(file_error(path))
 }

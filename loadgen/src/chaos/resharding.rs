@@ -27,7 +27,8 @@ use super::{
     ChaosConfig, ChaosOutcome, OutageMonitor, POLL_INTERVAL, RECOVERY_TIMEOUT, RESPONSES_AROUND_EACH_FAULT,
 };
 use crate::check::truncate_errors;
-use crate::error::{LoadError, LoadResult};
+use crate::drive::join;
+use crate::error::LoadResult;
 use crate::target::ClusterTarget;
 use crate::workload::Workload;
 use actions::{Operator, Topology};
@@ -35,7 +36,6 @@ use fen_api::{Client, wire};
 use fen_cluster::local::LocalCluster;
 use payments::Payments;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::thread::ScopedJoinHandle;
 use std::time::{Duration, Instant};
 
 /// The maximum number of nodes. Each has a process slot and, in the sandbox, a network.
@@ -59,7 +59,7 @@ pub(super) fn run_rounds(
     report: &mut dyn FnMut(&str),
 ) -> LoadResult<ChaosOutcome> {
     let topology = Topology::new(config.shards, &mut processes);
-    let (payments, rng) = (Payments::new(workload), ChaosRng(config.seed));
+    let (payments, rng) = (Payments::new(workload), ChaosRng::new(config.seed));
     let mut runner = ReshardingRunner { processes, sandbox, topology, payments, rng };
     runner.bootstrap(config.shards)?;
     let (mut outcome, mut remaining_faults, started) = (ChaosOutcome::default(), Vec::new(), Instant::now());
@@ -146,8 +146,8 @@ impl ReshardingRunner<'_> {
             });
             stop.store(true, Ordering::Relaxed);
             let was_action_interrupted = action_result?;
-            clients.into_iter().try_for_each(join_client)?;
-            let snapshot_reads = join_client(reader)?;
+            clients.into_iter().for_each(join);
+            let snapshot_reads = join(reader);
             Ok(RoundStats { longest_outage: monitor.gaps.longest(), snapshot_reads, was_action_interrupted })
         })
     }
@@ -166,8 +166,4 @@ impl ReshardingRunner<'_> {
             std::thread::sleep(POLL_INTERVAL * 100);
         }
     }
-}
-
-fn join_client<T>(thread: ScopedJoinHandle<'_, T>) -> LoadResult<T> {
-    thread.join().map_err(|_| LoadError::ChildProcess("a client thread panicked".to_owned()))
 }

@@ -84,8 +84,10 @@ fn run_external_program(command: &mut Command) -> LoadResult<()> {
     Err(LoadError::ChildProcess(format!("{name}: {}", String::from_utf8_lossy(&output.stderr).trim())))
 }
 
-fn run_ip_command(args: &[&str]) -> LoadResult<()> {
-    run_external_program(Command::new("ip").args(args))
+/// Runs a command whose words are separated by spaces. No shell is involved.
+fn run_command_line(line: &str) -> LoadResult<()> {
+    let mut words = line.split(' ');
+    run_external_program(Command::new(words.next().unwrap_or_default()).args(words))
 }
 
 /// Keeps a node's network namespace alive while the node is not running.
@@ -118,10 +120,9 @@ impl NodeNetwork {
         vec!["nsenter".to_owned(), format!("--net={}", self.namespace_path()), "--".to_owned()]
     }
 
-    /// Runs a program, given with its arguments, in this network namespace.
-    fn run_in_namespace(&self, command: &[&str]) -> LoadResult<()> {
-        let prefix = self.command_prefix();
-        run_external_program(Command::new(&prefix[0]).args(&prefix[1..]).args(command))
+    /// Runs `ip` in this network namespace.
+    fn run_ip(&self, arguments: &str) -> LoadResult<()> {
+        run_command_line(&format!("{} ip {arguments}", self.command_prefix().join(" ")))
     }
 }
 
@@ -152,38 +153,24 @@ impl Sandbox {
     /// Returns an error if a tool fails, because the process is not inside the sandbox (see [`reexec_in_namespaces`]) or the
     /// machine no longer permits the operation.
     pub fn new(nodes: u16, small_disk_link: &Path) -> LoadResult<Self> {
-        run_ip_command(&["link", "set", "lo", "up"])?;
-        run_ip_command(&["link", "add", "fen0", "type", "bridge"])?;
-        run_ip_command(&["addr", "add", CLIENT_ADDRESS, "dev", "fen0"])?;
-        run_ip_command(&["link", "set", "fen0", "up"])?;
+        run_command_line("ip link set lo up")?;
+        run_command_line("ip link add fen0 type bridge")?;
+        run_command_line(&format!("ip addr add {CLIENT_ADDRESS} dev fen0"))?;
+        run_command_line("ip link set fen0 up")?;
         let mut networks = Vec::new();
         for index in 0..usize::from(nodes) {
             let network = NodeNetwork::new()?;
-            let (port, holder) = (format!("fen0-{index}"), network.0.id().to_string());
-            run_ip_command(&[
-                "link", "add", &port, "type", "veth", "peer", "name", "eth0", "netns", &holder,
-            ])?;
-            run_ip_command(&["link", "set", &port, "master", "fen0", "up"])?;
-            network.run_in_namespace(&[
-                "ip",
-                "addr",
-                "add",
-                &format!("{}/24", node_address(index)),
-                "dev",
-                "eth0",
-            ])?;
-            network.run_in_namespace(&["ip", "link", "set", "eth0", "up"])?;
-            network.run_in_namespace(&["ip", "link", "set", "lo", "up"])?;
+            let holder = network.0.id();
+            run_command_line(&format!("ip link add fen0-{index} type veth peer name eth0 netns {holder}"))?;
+            run_command_line(&format!("ip link set fen0-{index} master fen0 up"))?;
+            network.run_ip(&format!("addr add {}/24 dev eth0", node_address(index)))?;
+            network.run_ip("link set eth0 up")?;
+            network.run_ip("link set lo up")?;
             networks.push(network);
         }
-        run_external_program(Command::new("mount").args([
-            "-t",
-            "tmpfs",
-            "-o",
-            SMALL_DISK_SIZE_OPTION,
-            "fen",
-            SMALL_DISK_MOUNT_POINT,
-        ]))?;
+        run_command_line(&format!(
+            "mount -t tmpfs -o {SMALL_DISK_SIZE_OPTION} fen {SMALL_DISK_MOUNT_POINT}"
+        ))?;
         std::os::unix::fs::symlink(SMALL_DISK_MOUNT_POINT, small_disk_link).map_err(|error| {
             LoadError::DataDir {
                 path: small_disk_link.to_owned(),
@@ -203,13 +190,7 @@ impl Sandbox {
     /// # Errors
     /// Returns an error if a tool fails.
     pub fn cut_link(&self, from: usize, to: usize) -> LoadResult<()> {
-        self.networks[from].run_in_namespace(&[
-            "ip",
-            "route",
-            "add",
-            "blackhole",
-            &node_address(to).to_string(),
-        ])
+        self.networks[from].run_ip(&format!("route add blackhole {}", node_address(to)))
     }
 
     /// Restores delivery from node `from` to node `to`.
@@ -217,13 +198,7 @@ impl Sandbox {
     /// # Errors
     /// Returns an error if a tool fails.
     pub fn restore_link(&self, from: usize, to: usize) -> LoadResult<()> {
-        self.networks[from].run_in_namespace(&[
-            "ip",
-            "route",
-            "del",
-            "blackhole",
-            &node_address(to).to_string(),
-        ])
+        self.networks[from].run_ip(&format!("route del blackhole {}", node_address(to)))
     }
 
     /// Shrinks the small disk to its used size, so that it is full.
@@ -252,9 +227,5 @@ impl Sandbox {
 }
 
 fn resize_small_disk(size: &str) -> LoadResult<()> {
-    run_external_program(Command::new("mount").args([
-        "-o",
-        &format!("remount,{size}"),
-        SMALL_DISK_MOUNT_POINT,
-    ]))
+    run_command_line(&format!("mount -o remount,{size} {SMALL_DISK_MOUNT_POINT}"))
 }

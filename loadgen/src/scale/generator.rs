@@ -11,12 +11,12 @@ use crate::check::{ExpectedBalances, find_balance_mismatches};
 use crate::error::LoadResult;
 use crate::target::Target as _;
 use crate::workload::{
-    CNY_LEDGER, TRANSFER_AMOUNT_MAX, WorkloadRng, account_with_random_user_data, shard_index_in_new_cluster,
-    transfer_with_random_user_data_and_code, uuid_v7_from_sequence,
+    CNY_LEDGER, TRANSFER_AMOUNT_MAX, WorkloadRng, account_with_random_user_data, build_account,
+    shard_index_in_new_cluster, transfer_with_random_user_data_and_code, uuid_v7_from_sequence,
 };
 use fen_book::CHUNK_RECORDS;
 use fen_book::home::id_at_home;
-use fen_ledger::{Account, AccountId, Amount, Code, EVENTS_MAX, Transfer, TransferId};
+use fen_ledger::{Account, AccountId, Amount, EVENTS_MAX, Transfer, TransferId};
 use std::collections::BTreeMap;
 
 /// An account's id and its expected posted debits and credits, in minor units.
@@ -81,12 +81,7 @@ impl<'a> ClusterLoadGenerator<'a> {
         for first in (0..count).step_by(EVENTS_MAX) {
             load.send_scheduled_commands(SendSchedule::one_command_per_shard(), &mut |load, shard, _| {
                 let accounts = load.accounts[shard][first..].iter().take(EVENTS_MAX).map(|account| {
-                    let plain = Account {
-                        id: account.id,
-                        ledger: CNY_LEDGER,
-                        code: Code::new(1),
-                        ..Account::default()
-                    };
+                    let plain = Account { id: account.id, ..build_account(0) };
                     account_with_random_user_data(plain, &mut load.rng)
                 });
                 ShardCommand::CreateAccounts(accounts.collect())

@@ -1,14 +1,13 @@
 //! A cluster of node processes whose replicas and leaders are spread evenly.
 
 use super::plan::ScalePlan;
-use crate::deployment::loopback_layout;
 use crate::error::{LoadError, LoadResult};
 use crate::run_dir::RunDir;
 use crate::target::ClusterTarget;
 use crate::teardown;
 use fen_api::{Client, ClientOptions};
 use fen_cluster::config::TimingConfig;
-use fen_cluster::local::{LocalCluster, SHARED_CPU_TIMING, write_raft_timing_config};
+use fen_cluster::local::{LocalCluster, LocalClusterLayout, SHARED_CPU_TIMING, write_raft_timing_config};
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::Duration;
@@ -64,14 +63,14 @@ impl ScaleCluster {
         data_dir: Option<&Path>,
     ) -> LoadResult<Self> {
         let data_dir = RunDir::open(data_dir)?;
-        let files = loopback_layout(node_count)?.ensure_config_files(data_dir.path())?;
+        let files = LocalClusterLayout::on_free_ports(node_count)?.ensure_config_files(data_dir.path())?;
         if let Some(timing) = raft_timing {
             write_raft_timing_config(&files, timing)?;
         }
         let processes = LocalCluster::start_with_log_files(program, &files)?;
         let admin_client =
             ClusterTarget::connect(&|| Ok(Client::new(&processes.endpoints(), CLIENT_TIMEOUTS)?))?;
-        teardown::lock_teardown_registry().processes.extend(processes.process_ids());
+        teardown::TEARDOWN_REGISTRY.lock().processes.extend(processes.process_ids());
         let cluster = Self { admin_client, leader_clients: Vec::new(), processes, node_count, data_dir };
         cluster.admin_client.block_on(cluster.processes.bootstrap(shards))?;
         cluster.spread_leaders(shards)?;
@@ -118,6 +117,6 @@ fn uneven_leaders_error(shards: u32) -> LoadError {
 impl Drop for ScaleCluster {
     /// Runs before the fields are dropped, and so before the processes are reaped.
     fn drop(&mut self) {
-        teardown::lock_teardown_registry().kill_processes_and_remove_cgroups();
+        teardown::TEARDOWN_REGISTRY.lock().kill_processes_and_remove_cgroups();
     }
 }

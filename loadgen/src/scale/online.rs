@@ -29,6 +29,8 @@ use crate::measure::{ProcessUsage, ratio_or_zero, to_f64, wait_for_background_wo
 use crate::scenario::lending::{business_date, close_days, create_product};
 use crate::workload::WorkloadRng;
 use books::ExpectedBooks;
+use clap::builder::TypedValueParser as _;
+use clap::{Args, value_parser};
 use fen_api::Client;
 use fen_ledger::CreateTransferStatus;
 use parking_lot::Mutex;
@@ -46,30 +48,48 @@ const FIRST_RATE: f64 = if cfg!(debug_assertions) { 200.0 } else { 4_000.0 };
 /// A trial is abandoned once its backlog amounts to twice this time, or to twice the p99 limit if that is longer.
 const BACKLOG_TIME_MIN: Duration = Duration::from_secs(1);
 const WARM_UP_TIME_MIN: Duration = Duration::from_secs(1);
+const DEFAULT_CUSTOMERS: u64 = if cfg!(debug_assertions) { 1_000 } else { 100_000 };
 
 /// The parameters of `fen bench online`.
-#[derive(Clone, PartialEq, Debug)]
+#[derive(Args, Clone, Debug)]
+#[command(after_help = "Examples:
+  fen bench online
+  fen bench online --nodes 9 --shards 9 --workload smallbank --json
+  fen bench online --shards 3 --workload microloans --rate 500
+
+Any other size is compared with three nodes and one shard. Rejected operations are counted by status.
+Exit codes: 0 the books match what was acknowledged, 1 they do not, and no figures are printed.")]
 pub struct OnlinePlan {
-    /// The number of node processes.
-    pub nodes: u16,
+    /// The number of node processes, 3 to 24.
+    #[arg(long, value_name = "N", default_value_t = 3, value_parser = value_parser!(u16).range(3..=24))]
+    nodes: u16,
     /// The number of shards, each with three replicas.
-    pub shards: u32,
+    #[arg(long, value_name = "M", default_value_t = 1, value_parser = value_parser!(u32).range(1..=64))]
+    shards: u32,
     /// The mix of operations.
-    pub workload: OnlineWorkload,
-    /// The number of customers, each with a checking and a savings account.
-    pub customers: u64,
-    /// The number of connections, which limits the requests in flight.
-    pub connections: u32,
-    /// The arrivals per second. `None` searches for the highest rate within the p99 limit.
-    pub rate: Option<u32>,
-    /// The length of each trial.
-    pub duration: Duration,
-    /// The highest p99 latency at which a trial passes.
-    pub p99_max: Duration,
-    /// The seed of the operations and of their arrival times.
-    pub seed: u64,
-    /// A directory in which each cluster's data is retained. `None` uses temporary directories.
-    pub data_dir: Option<PathBuf>,
+    #[arg(long, value_enum, default_value = "payments")]
+    workload: OnlineWorkload,
+    /// Offer this many operations per second, instead of searching for the highest rate within the latency limit.
+    #[arg(long, value_parser = value_parser!(u32).range(1..=1_000_000))]
+    rate: Option<u32>,
+    /// The limit on the p99 latency.
+    #[arg(id = "p99_ms", long = "p99-ms", value_name = "MS", default_value = "100", value_parser = value_parser!(u64).range(1..=60_000).map(Duration::from_millis))]
+    p99_max: Duration,
+    /// The time spent at each rate.
+    #[arg(long, value_name = "SECONDS", default_value = "10", value_parser = value_parser!(u64).range(1..=3_600).map(Duration::from_secs))]
+    duration: Duration,
+    /// The number of customers, each with two accounts.
+    #[arg(long, default_value_t = DEFAULT_CUSTOMERS, value_parser = value_parser!(u64).range(2..=10_000_000))]
+    customers: u64,
+    /// The number of connections, each with at most one request in flight.
+    #[arg(long, default_value_t = 256, value_parser = value_parser!(u32).range(1..=1_000))]
+    connections: u32,
+    /// The random seed of the operations and their arrival times.
+    #[arg(long, default_value_t = 42, value_parser = value_parser!(u64).range(1..))]
+    seed: u64,
+    /// Keep the ledgers in this directory, which must be new or empty.
+    #[arg(long, value_name = "DIR")]
+    data: Option<PathBuf>,
 }
 
 /// Runs the plan and then, unless that is the same, the baseline. The nodes are started from `program`.
@@ -84,7 +104,6 @@ pub fn run_online_benchmark(
     program: &Path,
     progress: &dyn ProgressObserver,
 ) -> LoadResult<OnlineReport> {
-    assert!(plan.customers >= 2 && plan.connections > 0 && plan.rate != Some(0), "invalid plan: {plan:?}");
     let run = measure_cluster(plan, IdChoice::AtHome, program, progress)?;
     let arbitrary_ids = (run.verification_errors.is_empty() && plan.shards > 1)
         .then(|| measure_cluster(plan, IdChoice::Arbitrary, program, progress))
@@ -112,8 +131,7 @@ fn measure_cluster(
     let OnlinePlan { nodes, shards, .. } = *plan;
     progress.step("start", 1);
     let suffix = if ids == IdChoice::AtHome { "" } else { "-arbitrary-ids" };
-    let data_dir =
-        plan.data_dir.as_ref().map(|data| data.join(format!("nodes-{nodes}-shards-{shards}{suffix}")));
+    let data_dir = plan.data.as_ref().map(|data| data.join(format!("nodes-{nodes}-shards-{shards}{suffix}")));
     let cluster = ScaleCluster::start_nodes(program, nodes, shards, None, data_dir.as_deref())?;
     progress.step("accounts", 1);
     let mut load = OnlineLoad::set_up(plan, ids, &cluster)?;

@@ -73,7 +73,7 @@ impl CpuQuota {
 
     fn with_cgroups(processes: &[u32], percent: u32) -> io::Result<Self> {
         let (version, parent) = own_cpu_cgroup().ok_or(io::ErrorKind::NotFound)?;
-        let (mut quota, mut registry) = (Self::default(), teardown::lock_teardown_registry());
+        let (mut quota, mut registry) = (Self::default(), teardown::TEARDOWN_REGISTRY.lock());
         for process in processes {
             let cgroup = parent.join(format!("fen-bench-{}-{process}", std::process::id()));
             std::fs::create_dir(&cgroup)?;

@@ -168,8 +168,7 @@ impl ScaleReport {
         let mut page = render_page_head(&format!("scale: {}", escape_html(&self.workload)));
         for ReportTable { title, rows, curve } in self.report_tables() {
             let title = escape_html(&title);
-            let chart =
-                curve.map_or(String::new(), |(unit, points)| render_scaling_chart(&title, unit, &points));
+            let chart = curve.map_or_default(|(unit, points)| render_scaling_chart(&title, unit, &points));
             let _infallible = write!(page, "<h2>{title}</h2>\n{chart}{}", render_table(&rows[0], &rows[1..]));
         }
         for (title, items) in self.summary_sections() {

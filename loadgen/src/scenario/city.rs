@@ -18,7 +18,7 @@ use super::kill::{self, ResponseGapTracker};
 use super::lending::{DayEndStats, LendingRun, summarize_day_ends};
 use super::record_throughput;
 use crate::NoProgress;
-use crate::deployment::{Deployment, lock_cluster};
+use crate::deployment::Deployment;
 use crate::drive::DriveResult;
 use crate::error::LoadResult;
 use crate::loans::{BorrowerAction, BorrowerRange, DISBURSEMENT_SPREAD_DAYS};
@@ -58,7 +58,7 @@ struct PhaseStats {
 
 impl PhaseStats {
     fn add(&mut self, result: &DriveResult) {
-        self.timing.append(&result.timing, self.elapsed);
+        self.timing.merge(&result.timing);
         self.completed_operations += result.created_transfer_count;
         self.elapsed += result.elapsed;
     }
@@ -158,7 +158,7 @@ impl CityMonthSimulation {
         let result = tracker.interrupt_halfway(
             || lending.send(&orders, &tracker),
             || {
-                let mut processes = lock_cluster(processes);
+                let mut processes = processes.lock();
                 let index = kill::kill_leader(&mut processes, cluster, &tracker)?;
                 Ok(processes.start_node(index)?)
             },

@@ -33,36 +33,40 @@ struct DecisionDriver<'a> {
     plan: &'a BenchmarkPlan,
     applicants: &'a ApplicationGenerator,
     service: &'a DecisionService<'a>,
-    progress: &'a dyn ProgressObserver,
-    application_range: Range<u64>,
-    next_application_number: AtomicU64,
-    start: Instant,
 }
 
 impl DecisionDriver<'_> {
     /// Runs all clients. In the result, each application is a batch, which is accepted if its loan was disbursed.
-    fn run(&self) -> LoadResult<DriveResult> {
-        let results = drive_on_threads(self.plan.clients, |_| self.run_client())?;
-        Ok(DriveResult { elapsed: self.start.elapsed(), ..results })
+    fn run(&self, cases: &Range<u64>, progress: &dyn ProgressObserver) -> LoadResult<DriveResult> {
+        let (next_case, start) = (AtomicU64::new(cases.start), Instant::now());
+        let results =
+            drive_on_threads(self.plan.clients, |_| self.run_client(cases, &next_case, start, progress))?;
+        Ok(DriveResult { elapsed: start.elapsed(), ..results })
     }
 
-    /// Runs one closed-loop client: each application is sent after the previous response.
-    fn run_client(&self) -> LoadResult<DriveResult> {
+    /// Applies for one loan after another. All clients draw their case numbers from `next_case`.
+    fn run_client(
+        &self,
+        cases: &Range<u64>,
+        next_case: &AtomicU64,
+        start: Instant,
+        progress: &dyn ProgressObserver,
+    ) -> LoadResult<DriveResult> {
         let (mut results, mut scratch) = (DriveResult::default(), ScorerScratch::default());
         let decider = self.service.decider();
         let mut reader = FeatureReader::new(decider.schema());
         let parse_context = ParseContext { policy: decider.policy(), decided_at: &|_| 0 };
         loop {
-            let case = self.next_application_number.fetch_add(1, Ordering::Relaxed);
-            let is_timed_out = self.plan.duration_max.is_some_and(|max| self.start.elapsed() >= max);
-            if case >= self.application_range.end || is_timed_out {
+            let case = next_case.fetch_add(1, Ordering::Relaxed);
+            let is_timed_out = self.plan.duration_max.is_some_and(|max| start.elapsed() >= max);
+            if case >= cases.end || is_timed_out {
                 results.client_cpu = thread_cpu();
                 return Ok(results);
             }
             let line = self.applicants.application_json_line(case);
             let mut sent_at = Instant::now();
             if let Some(rate) = self.plan.commands_per_second {
-                let due = self.start + scheduled_send_offset(case - self.application_range.start, rate);
+                let due = start + scheduled_send_offset(case - cases.start, rate);
                 std::thread::sleep(due.saturating_duration_since(sent_at));
                 sent_at = due;
             }
@@ -75,8 +79,8 @@ impl DecisionDriver<'_> {
                 }
             })?;
             let is_disbursed = outcome.disbursement.is_some_and(|loan| loan.is_disbursed());
-            results.timing.record_response(self.start.elapsed(), sent_at.elapsed(), u64::from(is_disbursed));
-            self.progress.done(1);
+            results.timing.record_response(start.elapsed(), sent_at.elapsed(), u64::from(is_disbursed));
+            progress.done(1);
             results.sent_batches.push(case..case + 1);
             if is_disbursed {
                 results.created_transfer_count += 1;
@@ -103,25 +107,13 @@ pub(super) fn measure(run: ScenarioRun<'_>, report: &mut RunReport) -> LoadResul
         product: Some(crate::decisions::PRODUCT_ID),
     };
     let service = DecisionService::new(decider, Path::new(""), Some(recorder));
-    let drive = |application_range: Range<u64>, progress: &dyn ProgressObserver| {
-        let (next_application_number, start) = (AtomicU64::new(application_range.start), Instant::now());
-        DecisionDriver {
-            plan,
-            applicants: &applicants,
-            service: &service,
-            progress,
-            application_range,
-            next_application_number,
-            start,
-        }
-        .run()
-    };
+    let driver = DecisionDriver { plan, applicants: &applicants, service: &service };
 
     let first = (plan.transfers / 10).min(WARM_UP_APPLICATIONS_MAX);
-    let warm_up = drive(0..first, &NoProgress)?;
+    let warm_up = driver.run(&(0..first), &NoProgress)?;
     progress.step(plan.scenario.name(), plan.transfers);
     let meter = CpuMeter::start(site);
-    let results = drive(first..first + plan.transfers, progress)?;
+    let results = driver.run(&(first..first + plan.transfers), progress)?;
     meter.stop(report, results.client_cpu);
     run.record_memory(report);
     record_measured_load(report, &results);

@@ -20,7 +20,7 @@ use crate::deployment::Deployment;
 use crate::drive::{
     DriveResult, LoadConfig, drive_load, open_account_batches, open_accounts, with_background_load,
 };
-use crate::error::{LoadError, LoadResult};
+use crate::error::{LoadError, LoadResult, file_error};
 use crate::loans::{BorrowerAction, Borrowers, ExpectedLoanTotals, PRODUCT_ID, day_from_march_offset};
 use crate::measure::{read_resident_memory, reset_peak_resident_memory};
 use crate::payment_file::{FileSubmission, ProcessedPaymentFile};
@@ -195,10 +195,10 @@ impl PaymentFileBenchmark<'_> {
         numbers: Range<u64>,
         day_offset: u64,
     ) -> LoadResult<GeneratedFile> {
-        std::fs::create_dir_all(&self.directory).map_err(|error| file_error(&self.directory, error))?;
+        std::fs::create_dir_all(&self.directory).map_err(file_error(&self.directory))?;
         let path = self.directory.join(name);
         let size_bytes = write_payment_file(kind, &path, self.borrowers, numbers, day_offset)
-            .map_err(|error| file_error(&path, error))?;
+            .map_err(file_error(&path))?;
         Ok(GeneratedFile { kind, name, path, size_bytes, day_offset })
     }
 
@@ -215,10 +215,6 @@ impl PaymentFileBenchmark<'_> {
         };
         run_at_low_priority(|| file.process_file(self.ledger, &|count| self.run.progress.done(count)))
     }
-}
-
-fn file_error(path: &Path, error: io::Error) -> LoadError {
-    LoadError::File { path: path.to_owned(), error }
 }
 
 /// One borrower's item in a file.
@@ -257,28 +253,23 @@ fn write_payment_file(
     on: u64,
 ) -> io::Result<u64> {
     let mut out = BufWriter::with_capacity(1 << 20, File::create(path)?);
-    let lines = |numbers: Range<u64>| {
-        numbers.map(move |borrower_number| {
-            build_payment_file_item(borrowers, kind.borrower_action(), borrower_number)
-        })
-    };
+    let items =
+        numbers.clone().map(|number| build_payment_file_item(borrowers, kind.borrower_action(), number));
     match kind {
         GeneratedPaymentFileKind::DisbursementCsv => {
             writeln!(out, "id,credit_account,loan_id,amount,periods,daily_rate")?;
-            for PaymentFileItem { borrower_number, account, loan, amount, periods, daily_rate_bps } in
-                lines(numbers)
-            {
+            for PaymentFileItem { borrower_number, account, loan, amount, periods, daily_rate_bps } in items {
                 writeln!(out, "P-{borrower_number},{account},{loan},{amount},{periods},0.0{daily_rate_bps}")?;
             }
         }
         GeneratedPaymentFileKind::CollectionCsv => {
             writeln!(out, "id,debit_account,loan_id,amount")?;
-            for PaymentFileItem { borrower_number, account, loan, amount, .. } in lines(numbers) {
+            for PaymentFileItem { borrower_number, account, loan, amount, .. } in items {
                 writeln!(out, "C-{borrower_number},{account},{loan},{amount}")?;
             }
         }
         GeneratedPaymentFileKind::DisbursementPain001 | GeneratedPaymentFileKind::CollectionPain008 => {
-            write_iso20022_pain_message(&mut out, kind, lines, numbers, on)?;
+            write_iso20022_pain_message(&mut out, kind, items, numbers, on)?;
         }
     }
     let file = out.into_inner().map_err(io::IntoInnerError::into_error)?;
@@ -286,10 +277,10 @@ fn write_payment_file(
     Ok(file.metadata()?.len())
 }
 
-fn write_iso20022_pain_message<I: Iterator<Item = PaymentFileItem>>(
+fn write_iso20022_pain_message(
     out: &mut impl Write,
     kind: GeneratedPaymentFileKind,
-    lines: impl Fn(Range<u64>) -> I,
+    items: impl Iterator<Item = PaymentFileItem>,
     numbers: Range<u64>,
     on: u64,
 ) -> io::Result<()> {
@@ -321,8 +312,7 @@ fn write_iso20022_pain_message<I: Iterator<Item = PaymentFileItem>>(
              <DbtrAcct><Id><Othr><Id>9</Id></Othr></Id></DbtrAcct><DbtrAgt>{agent}</DbtrAgt>"
         )?;
     }
-    for PaymentFileItem { borrower_number, account, loan, amount, periods, daily_rate_bps } in lines(numbers)
-    {
+    for PaymentFileItem { borrower_number, account, loan, amount, periods, daily_rate_bps } in items {
         let account = format!("<Id><Othr><Id>{account}</Id></Othr></Id>");
         if is_debit {
             writeln!(

@@ -2,7 +2,7 @@
 
 use super::{CpuMeter, Scenario, ScenarioRun, bytes_per_record, kill, record_measured_load};
 use crate::check::ExpectedLedger;
-use crate::deployment::{Deployment, lock_cluster};
+use crate::deployment::Deployment;
 use crate::drive::{LoadConfig, drive_load, open_accounts};
 use crate::error::LoadResult;
 use crate::measure::loopback_bytes_sent;
@@ -43,14 +43,7 @@ pub(super) fn measure(run: ScenarioRun<'_>, report: &mut RunReport) -> LoadResul
     let (meter, sent_before) = (CpuMeter::start(site), loopback_bytes_sent());
     let result = match (site, plan.scenario) {
         (Deployment::LocalNodes { processes, cluster, .. }, Scenario::Failover | Scenario::Restart) => {
-            kill::kill_nodes_during_load(
-                plan,
-                &mut lock_cluster(processes),
-                cluster,
-                &load,
-                report,
-                progress,
-            )?
+            kill::kill_nodes_during_load(plan, &mut processes.lock(), cluster, &load, report, progress)?
         }
         _ => drive_load(site.target(), &load, progress)?,
     };

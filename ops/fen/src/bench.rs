@@ -4,22 +4,20 @@
 //! **Invariants.** Throughput is printed only if the ledger holds exactly what was acknowledged; otherwise
 //! the exit code is 1. Missing prerequisites are reported before anything runs.
 
-mod online;
 mod plan;
 mod scale;
 
 use crate::connect::ClusterArgs;
-use crate::exit::{Exit, Failure, print_result, print_text};
+use crate::exit::{Exit, Failure, current_program, print_result, print_text};
 use crate::progress;
 use clap::{Args, Subcommand};
 use fen_api::Client;
 use fen_loadgen::aging::{self, AgingPlan};
 use fen_loadgen::deployment::{ExternalCluster, RunEnvironment};
 use fen_loadgen::overload::{self, OverloadPlan};
-use fen_loadgen::scale::online::run_online_benchmark;
+use fen_loadgen::scale::online::{OnlinePlan, run_online_benchmark};
 use fen_loadgen::scenario::restart;
 use fen_loadgen::scenario::{self, BenchmarkPlan, Scenario};
-use fen_loadgen::workload::IdScheme;
 use fen_loadgen::{LoadError, ProgressObserver, compare, cost, html};
 use indicatif::ProgressBar;
 use parking_lot::Mutex;
@@ -30,7 +28,6 @@ use plan::{
 use serde::Serialize;
 use std::fmt::Display;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
 /// Run a load test: measure a ledger, then verify its contents.
 #[derive(Args, Debug)]
@@ -90,7 +87,7 @@ enum BenchCommand {
     /// Decide loans by a model of 1,200 features and 300 trees, and disburse each in the same call.
     Decisions(RunArguments<SizeOptions>),
     /// Single requests of random customers on a cluster, compared with three nodes and one shard.
-    Online(online::OnlineArguments),
+    Online(OnlinePlan),
     /// The same load per shard on clusters of --nodes processes, one shard each.
     Scale(scale::ScaleArguments),
     /// The CPU time of disbursements and repayments on 1 shard and on --shards (8), with the same number of nodes.
@@ -101,9 +98,9 @@ enum BenchCommand {
         loans: LoanOptions,
     },
     /// Years of a microloan bank with a constant open portfolio: memory, throughput and restart time per year.
-    Aging(AgingArguments),
+    Aging(AgingPlan),
     /// Offer a leader three times its capacity.
-    Overload(OverloadArguments),
+    Overload(OverloadPlan),
     /// Compare two reports.
     Compare {
         /// A report printed by --json.
@@ -135,35 +132,6 @@ struct RunArguments<O: PlanOptions> {
     report: Option<PathBuf>,
 }
 
-#[derive(Args, Debug)]
-struct AgingArguments {
-    /// How many years [default: 5].
-    #[arg(long)]
-    years: Option<u32>,
-    /// How many borrowers, each with an account and a loan [default: 200000, or 2000 in a debug build].
-    #[arg(long)]
-    loans: Option<u64>,
-    /// Transfer ids: rising with time, or random.
-    #[arg(long, value_enum, default_value = "time")]
-    ids: IdScheme,
-    /// Keep the ledger in this directory, which must be new or empty.
-    #[arg(long, value_name = "DIR")]
-    data: Option<PathBuf>,
-}
-
-#[derive(Args, Debug)]
-struct OverloadArguments {
-    /// Transfers per command.
-    #[arg(long, default_value_t = 100)]
-    batch: u32,
-    /// Measure for this long.
-    #[arg(long, value_name = "SECONDS", default_value_t = 10, value_parser = clap::value_parser!(u64).range(1..=86_400))]
-    duration: u64,
-    /// Keep the ledger in this directory, which must be new or empty.
-    #[arg(long, value_name = "DIR")]
-    data: Option<PathBuf>,
-}
-
 /// Runs the command.
 pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     match &arguments.command {
@@ -180,9 +148,9 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         BenchCommand::Shenzhen(options) => options.run(Scenario::CityMonth, json),
         BenchCommand::Receivables(options) => options.run(Scenario::Receivables, json),
         BenchCommand::Decisions(options) => options.run(Scenario::LoanDecisions, json),
-        BenchCommand::Online(options) => {
-            let (plan, program) = (options.plan(), current_program()?);
-            let report = with_progress(|bar| run_online_benchmark(&plan, &program, bar))?;
+        BenchCommand::Online(plan) => {
+            let program = current_program()?;
+            let report = with_progress(|bar| run_online_benchmark(plan, &program, bar))?;
             print_report(&report, report.verified, json)
         }
         BenchCommand::Scale(options) => {
@@ -201,8 +169,15 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
             let report = with_progress(|bar| scenario::compare_shards(&plan, &program, bar))?;
             print_report(&report, report.verified, json)
         }
-        BenchCommand::Aging(options) => options.run(json),
-        BenchCommand::Overload(options) => options.run(json),
+        BenchCommand::Aging(plan) => {
+            let report = with_progress(|bar| aging::run_aging_benchmark(plan, bar))?;
+            print_report(&report, report.verified, json)
+        }
+        BenchCommand::Overload(plan) => {
+            let program = current_program()?;
+            let report = with_progress(|bar| overload::run_overload_benchmark(plan, &program, bar))?;
+            print_report(&report, report.verified, json)
+        }
         BenchCommand::Compare { first, second, report } => compare_reports(first, second, report.as_deref()),
         BenchCommand::RestartProcess => Ok(restart::run_child_process().map(|()| Exit::Success)?),
     }
@@ -225,35 +200,6 @@ impl<O: PlanOptions> RunArguments<O> {
         write_html_report(self.report.as_deref(), || html::render_report_page(&report))?;
         print_report(&report, report.verified, json)
     }
-}
-
-impl AgingArguments {
-    fn run(&self, json: bool) -> Result<Exit, Failure> {
-        let defaults = AgingPlan::default();
-        let plan = AgingPlan {
-            years: self.years.unwrap_or(defaults.years),
-            loans: self.loans.unwrap_or(defaults.loans),
-            has_random_ids: self.ids == IdScheme::Random,
-            data_dir: self.data.clone(),
-        };
-        let report = with_progress(|bar| aging::run_aging_benchmark(&plan, bar))?;
-        print_report(&report, report.verified, json)
-    }
-}
-
-impl OverloadArguments {
-    fn run(&self, json: bool) -> Result<Exit, Failure> {
-        let (duration, program) = (Duration::from_secs(self.duration), current_program()?);
-        let plan = OverloadPlan { batch_size: self.batch, duration, data_dir: self.data.as_deref() };
-        let report = with_progress(|bar| overload::run_overload_benchmark(&plan, &program, bar))?;
-        print_report(&report, report.verified, json)
-    }
-}
-
-/// Returns this executable, from which a benchmark starts its nodes.
-fn current_program() -> Result<PathBuf, Failure> {
-    std::env::current_exe()
-        .map_err(|error| Failure::unreachable(format!("cannot locate this executable: {error}")))
 }
 
 /// Runs a benchmark with a progress bar for each of its steps.

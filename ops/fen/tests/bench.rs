@@ -301,7 +301,7 @@ fn cost_prints_every_assumption() {
         ..fen_loadgen::RunReport::default()
     };
     let path = directory.path().join("run.json");
-    std::fs::write(&path, report.to_json().expect("JSON")).expect("written");
+    std::fs::write(&path, serde_json::to_string(&report).expect("JSON")).expect("written");
     let prices = concat!(env!("CARGO_MANIFEST_DIR"), "/../examples/prices.toml");
     let output = run(&["cost", "--run", text(&path), "--prices", prices], b"");
     assert_eq!(code(&output), 0, "{}", stderr_text(&output));
