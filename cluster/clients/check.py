@@ -50,11 +50,11 @@ Statement: +900.00 -900.00 +500.00 -297.02 -9.00
 # down payment she has only that refund for the second instalment, until she tops up.
 MARKETPLACE = """\
 Instalments: 50.00 50.00 50.00 50.00
-Second refund: exceeds_credits
+Second refund: exceeds_refundable_amount
 Sellers and fees: 72.00 90.00 18.00
-Order: 8.00 10.00 20.00 72.00 80.00 90.00 120.00
+Order: posted 200.00 20.00
 Loan: loan_disbursed loan_collection_failed loan_overdue loan_settled
-Ada: 50.00 200.00 -80.00 -120.00 20.00 -50.00 -20.00 130.00 -30.00 -50.00 -50.00
+Ada: 50.00 200.00 -72.00 -8.00 -108.00 -12.00 2.00 18.00 -50.00 -20.00 130.00 -30.00 -50.00 -50.00
 """
 
 

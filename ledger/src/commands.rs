@@ -8,7 +8,7 @@
 //!
 //! They come from a macro because Rust cannot make a function generic over `async`. A handle supplies two methods:
 //! `execute_command(Body)`, whose reply must match the command and have one outcome per event, and
-//! `submit_further_account(customer, account)`.
+//! `submit_further_account(customer, account)`. It also implements [`PaymentBooks`](crate::payment::PaymentBooks).
 
 use crate::{AsyncLedger, Ledger, LedgerError};
 
@@ -23,6 +23,9 @@ pub mod names {
         WaivedDebtKind,
     };
     pub use crate::microfinance::MicrofinanceAction;
+    pub use crate::payment::{
+        self, NewPayment, NewStep, Payment, PaymentCommand, PaymentOutcome, Portion, StepKind,
+    };
     pub use crate::{
         Account, AccountId, AccountOpening, Amount, BatchOperation, BatchReply, Body, BusinessDate, ChainEnd,
         ChainOutcome, CreateAccountStatus, CreateTransferStatus, LimitChange, LoanCommand, LoanReply,
@@ -48,6 +51,8 @@ pub mod names {
 #[doc(hidden)]
 #[macro_export]
 macro_rules! typed_methods {
+    (@finish $work:expr) => { payment::run_blocking($work) };
+    (@finish $work:expr, $await:tt) => { $work.$await };
     ($handle:ty, $error:ty $(, $async:tt, $await:tt)?) => { const _: () = {
         use $crate::commands::names::*;
 
@@ -121,6 +126,50 @@ macro_rules! typed_methods {
             pub $($async)? fn batch(&self, command: &BatchOperation) -> Result<BatchReply, $error> {
                 let reply = self.execute_command(Body::Batch(command.encode()))$(.$await)??;
                 if let Reply::Batch(reply) = reply { Ok(reply) } else { mismatch() }
+            }
+        }
+
+        /// # Payments with legs
+        /// See [`payment`]. After an error, a retry with the same id is safe.
+        impl $handle {
+            /// Executes any command. The following methods are short forms of it.
+            pub $($async)? fn execute_payment(&self, command: &PaymentCommand) -> Result<PaymentOutcome, $error> {
+                $crate::typed_methods!(@finish payment::execute(self, command) $(, $await)?)
+            }
+
+            /// Pays or reserves all legs of a payment, or none.
+            pub $($async)? fn create_payment(&self, payment: NewPayment) -> Result<PaymentOutcome, $error> {
+                self.execute_payment(&PaymentCommand::Create(payment))$(.$await)?
+            }
+
+            /// Pays a portion of what a payment reserves. The rest stays reserved.
+            pub $($async)? fn capture_payment(
+                &self,
+                id: TransferId,
+                payment: TransferId,
+                portion: Portion,
+            ) -> Result<PaymentOutcome, $error> {
+                self.execute_payment(&NewStep::command(id, payment, StepKind::Capture, portion))$(.$await)?
+            }
+
+            /// Releases all that a payment still reserves.
+            pub $($async)? fn void_payment(&self, id: TransferId, payment: TransferId) -> Result<PaymentOutcome, $error> {
+                self.execute_payment(&NewStep::command(id, payment, StepKind::Void, Portion::All))$(.$await)?
+            }
+
+            /// Returns a portion of what was paid.
+            pub $($async)? fn refund_payment(
+                &self,
+                id: TransferId,
+                payment: TransferId,
+                portion: Portion,
+            ) -> Result<PaymentOutcome, $error> {
+                self.execute_payment(&NewStep::command(id, payment, StepKind::Refund, portion))$(.$await)?
+            }
+
+            /// Returns a payment with its legs, captures and refunds.
+            pub $($async)? fn lookup_payment(&self, id: TransferId) -> Result<Option<Payment>, $error> {
+                $crate::typed_methods!(@finish payment::read_payment(self, id) $(, $await)?)
             }
         }
 

@@ -6,6 +6,7 @@
 use crate::deposit_postings::{deposit_posting, receivable_posting};
 use crate::loan_postings::loan_posting;
 use fen_book::home::{Home, home};
+use fen_book::mark::{Mark, Role};
 use fen_book::reversal::reversed_payment_id;
 use fen_book::transfer::{BACKDATED_ENTRY_CODE, BACKDATED_ENTRY_USER_DATA_MARKER, EXCHANGE_CODE};
 use fen_book::voucher::{REVALUATION_TRANSFER_CODE, YEAR_END_CLOSING_CODE, is_voucher};
@@ -18,6 +19,8 @@ pub enum EntryKind {
     Payment,
     /// The reversal of the payment in `user_data_128`.
     Reversal,
+    /// A refund of a leg of the payment in `user_data_128`.
+    Refund,
     /// An event of the loan in `user_data_128`, or day-end for all loans of a product if that is zero.
     Loan(&'static str),
     /// Another posting by the ledger itself, such as interest or a sweep.
@@ -34,8 +37,17 @@ pub enum EntryKind {
 
 impl EntryKind {
     /// The results of [`Self::name`].
-    pub const NAMES: [&'static str; 8] =
-        ["payment", "reversal", "loan", "automatic", "receivable", "interbank", "card", "accounting"];
+    pub const NAMES: [&'static str; 9] = [
+        "payment",
+        "reversal",
+        "refund",
+        "loan",
+        "automatic",
+        "receivable",
+        "interbank",
+        "card",
+        "accounting",
+    ];
 
     /// Returns the kind of a transfer, or of the reservation that it ends.
     pub fn of(transfer: &Transfer) -> Self {
@@ -43,6 +55,7 @@ impl EntryKind {
             .map(Self::Loan)
             .or_else(|| deposit_posting(transfer).map(Self::Automatic))
             .or_else(|| reversed_payment_id(transfer).map(|_| Self::Reversal))
+            .or_else(|| Mark::of(transfer).filter(|mark| mark.role == Role::Refund).map(|_| Self::Refund))
             .or_else(|| receivable_posting(transfer).map(Self::Receivable))
             .or_else(|| interbank_posting(transfer).map(Self::Interbank))
             .or_else(|| card_posting(transfer).map(Self::Card))
@@ -55,6 +68,7 @@ impl EntryKind {
         match self {
             Self::Payment => "payment",
             Self::Reversal => "reversal",
+            Self::Refund => "refund",
             Self::Loan(_) => "loan",
             Self::Automatic(_) => "automatic",
             Self::Receivable(_) => "receivable",

@@ -90,6 +90,14 @@ pub enum InvalidRequest {
         "transfer {0} posts a reservation without an amount: use Amount::MAX to pay in full, or void the reservation"
     )]
     PostWithoutAmount(usize),
+    /// A transfer has the mark of a payment whose other transfers do not exist.
+    #[error("some transfers of this payment are missing: retry, unless it was imported in part")]
+    IncompletePayment,
+    /// A reserved payment was to be previewed.
+    #[error(
+        "a reserved payment cannot be previewed: preview it with `capture` true, which makes the same checks"
+    )]
+    ReservationPreview,
     /// No account belongs to the customer with this number.
     #[error("customer {0} does not exist")]
     UnknownCustomer(u64),

@@ -6,6 +6,7 @@
 use crate::feed::Change;
 use crate::loan_postings::{control_role, loan_posting, loan_statement_entry};
 use fen_book::clearing::is_clearing;
+use fen_book::mark::{Mark, Role, payment_id_of};
 use fen_book::non_money::{LoanNoticeKind, NonMoneyRecord};
 use fen_book::reversal::reversed_payment_id;
 use fen_book::{AccountId, Amount, LedgerCode, LoanNumber, Timestamp, Transfer, TransferFlags, TransferId};
@@ -13,13 +14,13 @@ use fen_book::{AccountId, Amount, LedgerCode, LoanNumber, Timestamp, Transfer, T
 fen_terms::named! {
     /// What a [`BusinessEvent`] reports.
     BusinessEventKind {
-        /// A reservation was posted, in full or in part.
+        /// A reservation was posted, or a leg of a payment was captured, in full or in part.
         PaymentCaptured = 0, "payment_captured";
         /// A reservation was voided.
         PaymentVoided = 1, "payment_voided";
         /// A reservation expired.
         PaymentExpired = 2, "payment_expired";
-        /// A payment was reversed, which refunds it in full.
+        /// A transfer was reversed, or a leg of a payment was refunded, in full or in part.
         PaymentRefunded = 3, "payment_refunded";
         /// A loan, or a further draw on one, was disbursed.
         LoanDisbursed = 4, "loan_disbursed";
@@ -46,9 +47,9 @@ pub struct BusinessEvent {
     /// The amount that was captured, released or refunded, or that is past due. `None` for a disbursement, which can
     /// have several postings, and for a settlement.
     pub amount: Option<Amount>,
-    /// The reservation or the refunded payment.
+    /// The payment, the reservation or the reversed transfer.
     pub payment_id: Option<TransferId>,
-    /// The reservation's `user_data_128`.
+    /// The `user_data_128` of a reservation that belongs to no payment with legs.
     pub reference: Option<u128>,
     /// The loan, for an event of a loan.
     pub loan_id: Option<LoanNumber>,
@@ -58,6 +59,7 @@ impl BusinessEvent {
     /// Returns the event that a change stands for, if any.
     pub fn of(change: &Change) -> Option<Self> {
         match change {
+            Change::Transfer(record) if Mark::of(record).is_some() => Self::of_step(record),
             Change::Transfer(record) if record.flags.contains(TransferFlags::POST_PENDING_TRANSFER) => {
                 Self::of_payment(BusinessEventKind::PaymentCaptured, record)
             }
@@ -91,12 +93,24 @@ impl BusinessEvent {
 
     fn of_payment(kind: BusinessEventKind, record: &Transfer) -> Option<Self> {
         // Across shards, the payee's side has a record too.
+        let payment = payment_id_of(record);
         (!is_clearing(record.debit_account_id)).then(|| Self {
             amount: Some(record.amount),
-            payment_id: Some(record.pending_id),
-            reference: Some(record.user_data_128),
+            payment_id: payment.or(Some(record.pending_id)),
+            reference: payment.is_none().then_some(record.user_data_128),
             ..Self::new(kind, record.timestamp, record.ledger, record.debit_account_id)
         })
+    }
+
+    /// Returns the event of a transfer that belongs to a payment with legs.
+    fn of_step(record: &Transfer) -> Option<Self> {
+        match Mark::of(record)?.role {
+            Role::Capture => Self::of_payment(BusinessEventKind::PaymentCaptured, record),
+            Role::Void => Self::of_payment(BusinessEventKind::PaymentVoided, record),
+            Role::Refund => Self::of_payment(BusinessEventKind::PaymentRefunded, record)
+                .map(|event| Self { account_id: record.credit_account_id, ..event }),
+            _ => None,
+        }
     }
 
     fn of_refund(record: &Transfer) -> Option<Self> {

@@ -106,6 +106,7 @@ mod notification;
 mod outcomes;
 #[doc(hidden)]
 pub mod past;
+pub mod payment;
 pub mod preview;
 pub mod proof;
 mod queries;

@@ -8,7 +8,7 @@
 //!
 //! **Invariants.** The cost of a page is proportional to its lines, plus at most one segment for each of the
 //! two balances. Corrupt parts of history are reported in [`Statement::faults`], and the entries after them
-//! are still returned.
+//! are still returned. The heads of a payment's steps move nothing, and are omitted.
 //!
 //! Limits: [`LINES_MAX`] lines per page. Tested in `ledger/tests/history`.
 
@@ -17,6 +17,7 @@ mod by_value;
 use crate::cursor::{Cursor, Direction};
 use crate::error::{LedgerResult, dedup_messages, error_message};
 use crate::past::HistorySource;
+use fen_book::mark::is_head;
 use fen_book::{
     Account, AccountFilter, AccountId, AccountJournalEntry, AccountSlot, Balances, BankDays, Book,
     BusinessDate, RecordNumber, Timestamp, Transfer, TransferId,
@@ -243,7 +244,7 @@ fn read_statement_tail(book: &Book, request: &StatementQuery) -> LedgerResult<Op
                 PeriodBound::Timestamp(_) => RecordNumber::ZERO,
             };
             let numbers = request.records_after_cursor(first..end);
-            book.tail_entries(&request.account_filter(), &numbers, |_record| true)
+            book.tail_entries(&request.account_filter(), &numbers, |record| !is_head(record))
         }
     };
     Ok(Some(UnsealedStatementPart {
@@ -395,6 +396,7 @@ impl StatementPageBuilder {
         let mut entries = journal.account_entries(sealed);
         while !self.has_next_page() {
             match entries.next() {
+                Some(Ok((found, _))) if is_head(&found.record) => {}
                 Some(Ok((found, balances))) => {
                     self.push(&AccountJournalEntry { number: found.number, record: found.record, balances });
                 }

@@ -7,12 +7,55 @@ use crate::replies;
 use fen_book::agreement::command::AgreementCommand;
 use fen_book::loan::command::LoanCommand;
 use fen_book::payment_files::BatchOperation;
-use fen_book::{CreateAccountStatus, DecodeError, Reply};
+use fen_book::{
+    Account, AccountId, CreateAccountStatus, CreateTransferStatus, DecodeError, Reply, Timestamp,
+    TimestampedStatus, Transfer, TransferId,
+};
 use fen_connection::{add_account_line, add_account_status};
-use fen_ledger::{Body, NewAccount};
+use fen_ledger::payment::PaymentBooks;
+use fen_ledger::{Body, Clock as _, NewAccount, SystemClock};
 use futures_util::future::BoxFuture;
 
 fen_ledger::typed_methods!(Client, ClientError, async, await);
+
+impl PaymentBooks for Client {
+    type Error = ClientError;
+
+    fn now(&self) -> Timestamp {
+        SystemClock.now()
+    }
+
+    async fn lookup_near(
+        &self,
+        ids: &[TransferId],
+        near: Option<AccountId>,
+    ) -> Result<Vec<Option<Transfer>>, ClientError> {
+        if near.is_some() {
+            self.lookup_available_transfers(ids, near).await
+        } else {
+            self.lookup_transfers(ids).await
+        }
+    }
+
+    async fn lookup_parties(&self, ids: &[AccountId]) -> Result<Vec<Option<Account>>, ClientError> {
+        self.lookup_accounts_per_shard(ids).await
+    }
+
+    async fn open_payments_account(&self, account: Account) -> Result<(), ClientError> {
+        self.create_accounts(&[account]).await.map(drop)
+    }
+
+    async fn submit_chain(
+        &self,
+        chain: &[Transfer],
+    ) -> Result<Vec<TimestampedStatus<CreateTransferStatus>>, ClientError> {
+        self.create_transfers(chain).await
+    }
+
+    fn incomplete_error(&self) -> ClientError {
+        ClientError::Garbled("some transfers of this payment are missing: retry")
+    }
+}
 
 impl Client {
     /// Executes a command. Concurrent small commands of transfers share a request if that cannot change their results.

@@ -20,7 +20,7 @@ use prost::Message as _;
 use serde_json::{Value, json};
 use zerocopy::{FromBytes, IntoBytes as _};
 
-pub use fen_connection::{Preview, PreviewLine, take_preview_flag};
+pub use fen_connection::{Preview, PreviewLine, format_payment_preview, take_preview_flag};
 
 const REQUEST_PREFIX: &str = r#"{"packed_preview":"#;
 

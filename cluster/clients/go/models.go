@@ -365,6 +365,18 @@ type CallGuaranteeRequest struct {
 	EffectiveOn *Date `json:"effective_on,omitempty"`
 }
 
+// A capture or a refund. Without an amount, it takes all that is left.
+type CapturePaymentRequest struct {
+	// The idempotency key.
+	ID Uint128 `json:"id"`
+
+	// A total, which is divided among the legs in proportion to what each has left.
+	Amount *Uint128 `json:"amount,omitempty"`
+
+	// Instead of a total: an amount for each of the payment's legs.
+	LegAmounts []Uint128 `json:"leg_amounts,omitempty"`
+}
+
 // The resolution of a chain of pending transfers.
 type ChainEnd struct {
 	// The idempotency key.
@@ -653,6 +665,39 @@ type CreateCustomerRequest struct {
 
 	// The bank's code for the kind of account; defaults to 1.
 	Code *int32 `json:"code,omitempty"`
+}
+
+// A payment with one or more legs, which are posted all or none.
+type CreatePaymentRequest struct {
+	// The idempotency key, and the payment's id.
+	ID Uint128 `json:"id"`
+
+	// Who pays whom, in one currency.
+	Legs []NewLeg `json:"legs"`
+
+	// The total, which is required if a leg has a share.
+	Amount *Uint128 `json:"amount,omitempty"`
+
+	// With false, the amount is only reserved until it is captured or voided; defaults to true.
+	Capture *bool `json:"capture,omitempty"`
+
+	// The bank's code for the kind of payment; defaults to 1.
+	Code *int32 `json:"code,omitempty"`
+
+	// What the payment is for. The statements of all parties show it.
+	Description *string `json:"description,omitempty"`
+
+	// The currency; defaults to that of the first payer's account, which then has to be read.
+	Ledger *int64 `json:"ledger,omitempty"`
+
+	// The application's own texts by name.
+	Metadata map[string]string `json:"metadata,omitempty"`
+
+	// The application's own text, such as an order number, by which the payment can be found.
+	Reference *string `json:"reference,omitempty"`
+
+	// The seconds after which a reserved payment expires; by default it never does.
+	Timeout *int64 `json:"timeout,omitempty"`
 }
 
 // The arguments of `createTransfer`.
@@ -1124,6 +1169,15 @@ type FinancialStatementSection struct {
 // One statement for each currency.
 type FinancialStatements struct {
 	Statements []FinancialStatement `json:"statements"`
+}
+
+// The arguments of `findPayments`.
+type FindPaymentsRequest struct {
+	// The reference, exactly as it was given.
+	Reference string `json:"reference"`
+
+	// The `next` cursor of the previous page.
+	After *string `json:"after,omitempty"`
 }
 
 // A rate that follows a reference rate. Each loan keeps its margin.
@@ -2318,6 +2372,18 @@ type MonthReport struct {
 	Scores map[string]int64 `json:"scores"`
 }
 
+// What one account pays to another: an amount or a share.
+type NewLeg struct {
+	DebitAccountID Uint128 `json:"debit_account_id"`
+
+	CreditAccountID Uint128 `json:"credit_account_id"`
+
+	Amount *Uint128 `json:"amount,omitempty"`
+
+	// A percentage of what the legs with an amount leave of the total. The shares add up to 100.
+	Share Decimal `json:"share,omitempty"`
+}
+
 // The fields of `open_deposit`. `effective_on` is the business date, or sets the first one if the bank has none yet.
 type OpenDepositRequest struct {
 	// The account.
@@ -2462,6 +2528,49 @@ type PassReceivableRequest struct {
 	Recourse *bool `json:"recourse,omitempty"`
 }
 
+// A payment and all that has happened to it. Its texts are empty if they were erased or the caller may not read them.
+type Payment struct {
+	ID Uint128 `json:"id"`
+
+	State PaymentState `json:"state"`
+
+	// Nanoseconds since 1970.
+	Timestamp uint64 `json:"timestamp"`
+
+	Ledger int64 `json:"ledger"`
+
+	Code int32 `json:"code"`
+
+	// The sum of the legs.
+	Amount Uint128 `json:"amount"`
+
+	// What can still be captured.
+	Reserved Uint128 `json:"reserved"`
+
+	// What was paid or captured.
+	Captured Uint128 `json:"captured"`
+
+	Refunded Uint128 `json:"refunded"`
+
+	// Whether it was paid at once.
+	Capture bool `json:"capture"`
+
+	// When its reservation ends, in nanoseconds since 1970.
+	ExpiresAt *uint64 `json:"expires_at,omitempty"`
+
+	Reference string `json:"reference"`
+
+	Description string `json:"description"`
+
+	Metadata map[string]string `json:"metadata"`
+
+	Legs []PaymentLeg `json:"legs"`
+
+	Captures []PaymentPart `json:"captures"`
+
+	Refunds []PaymentPart `json:"refunds"`
+}
+
 // The description of a payment.
 type PaymentDescription struct {
 	Text string `json:"text"`
@@ -2510,6 +2619,40 @@ type PaymentFileList struct {
 	Files []PaymentFile `json:"files"`
 }
 
+// A leg of a payment.
+type PaymentLeg struct {
+	DebitAccountID Uint128 `json:"debit_account_id"`
+
+	CreditAccountID Uint128 `json:"credit_account_id"`
+
+	Amount Uint128 `json:"amount"`
+
+	// What was paid or captured.
+	Captured Uint128 `json:"captured"`
+
+	Refunded Uint128 `json:"refunded"`
+}
+
+// The payments with a reference, oldest first.
+type PaymentPage struct {
+	Payments []Payment `json:"payments"`
+
+	// The cursor of the next page.
+	Next *string `json:"next,omitempty"`
+}
+
+// A capture or a refund.
+type PaymentPart struct {
+	ID Uint128 `json:"id"`
+
+	// Nanoseconds since 1970.
+	Timestamp uint64 `json:"timestamp"`
+
+	Amount Uint128 `json:"amount"`
+
+	LegAmounts []Uint128 `json:"leg_amounts"`
+}
+
 // A borrower's promise to pay.
 type PaymentPromise struct {
 	ID Uint128 `json:"id"`
@@ -2526,6 +2669,17 @@ type PaymentPromise struct {
 
 	// open, kept, broken or replaced.
 	State string `json:"state"`
+}
+
+// The result of creating, capturing, voiding or refunding a payment.
+type PaymentResult struct {
+	// Nanoseconds since 1970.
+	Timestamp uint64 `json:"timestamp"`
+
+	Status PaymentStatus `json:"status"`
+
+	// The index of the leg that was rejected.
+	Leg *int64 `json:"leg,omitempty"`
 }
 
 // The interval between instalments.
@@ -3223,6 +3377,18 @@ type RecoverRequest struct {
 
 	// Defaults to the business date.
 	EffectiveOn *Date `json:"effective_on,omitempty"`
+}
+
+// A capture or a refund. Without an amount, it takes all that is left.
+type RefundPaymentRequest struct {
+	// The idempotency key.
+	ID Uint128 `json:"id"`
+
+	// A total, which is divided among the legs in proportion to what each has left.
+	Amount *Uint128 `json:"amount,omitempty"`
+
+	// Instead of a total: an amount for each of the payment's legs.
+	LegAmounts []Uint128 `json:"leg_amounts,omitempty"`
 }
 
 // The fields of `refund`.
@@ -4194,6 +4360,12 @@ type VintagePoint struct {
 
 	// PAR 90 plus write-offs, as a share of the total disbursed.
 	Bad90Percent Decimal `json:"bad_90_percent,omitempty"`
+}
+
+// The void of all that a payment still reserves.
+type VoidPaymentRequest struct {
+	// The idempotency key.
+	ID Uint128 `json:"id"`
 }
 
 // Chains of pending transfers to post or void.

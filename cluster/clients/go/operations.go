@@ -698,6 +698,57 @@ func (client *Client) SubmitPaymentFile(ctx context.Context, content []byte, req
 	return write[PaymentFile](ctx, client, route, args)
 }
 
+// CapturePayment: Pays all or a part of what a payment reserves; the rest stays reserved.
+func (client *Client) CapturePayment(ctx context.Context, payment_id Uint128, request CapturePaymentRequest, options ...WriteOption) (WriteResult[PaymentResult], error) {
+	route := route{method: "POST", path: "/v1/payments/{}/captures", result: "first", statuses: []string{"status"}, success: []string{"created", "exists"}}
+	args := invocation{arguments: []any{payment_id}, request: request, options: options}
+	return write[PaymentResult](ctx, client, route, args)
+}
+
+// CreatePayment: Pays or reserves one or more legs, all or none.
+func (client *Client) CreatePayment(ctx context.Context, request CreatePaymentRequest, options ...WriteOption) (WriteResult[PaymentResult], error) {
+	route := route{method: "POST", path: "/v1/payments", result: "first", statuses: []string{"status"}, success: []string{"created", "exists"}}
+	args := invocation{request: request, options: options}
+	return write[PaymentResult](ctx, client, route, args)
+}
+
+// FindPayments: Finds the payments with a reference.
+func (client *Client) FindPayments(ctx context.Context, request FindPaymentsRequest) (PaymentPage, error) {
+	route := route{method: "GET", path: "/v1/payments", result: "body"}
+	args := invocation{request: request}
+	return read[PaymentPage](ctx, client, route, args)
+}
+
+// IterPayments: Iterates over the payments of all pages, with one request per page. Finds the payments with a reference.
+func (client *Client) IterPayments(ctx context.Context, request FindPaymentsRequest) *Iterator[Payment] {
+	route := route{method: "GET", path: "/v1/payments", result: "body"}
+	args := invocation{request: request}
+	return iterate(ctx, client, route, args, func(response PaymentPage) page[Payment] {
+		return page[Payment]{items: response.Payments, next: response.Next}
+	})
+}
+
+// LookupPayment: Returns a payment with its state, legs, captures and refunds.
+func (client *Client) LookupPayment(ctx context.Context, id Uint128) (Payment, error) {
+	route := route{method: "GET", path: "/v1/payments/{}", result: "body"}
+	args := invocation{arguments: []any{id}}
+	return read[Payment](ctx, client, route, args)
+}
+
+// RefundPayment: Returns all or a part of what was paid.
+func (client *Client) RefundPayment(ctx context.Context, payment_id Uint128, request RefundPaymentRequest, options ...WriteOption) (WriteResult[PaymentResult], error) {
+	route := route{method: "POST", path: "/v1/payments/{}/refunds", result: "first", statuses: []string{"status"}, success: []string{"created", "exists"}}
+	args := invocation{arguments: []any{payment_id}, request: request, options: options}
+	return write[PaymentResult](ctx, client, route, args)
+}
+
+// VoidPayment: Releases all that a payment still reserves.
+func (client *Client) VoidPayment(ctx context.Context, payment_id Uint128, request VoidPaymentRequest, options ...WriteOption) (WriteResult[PaymentResult], error) {
+	route := route{method: "POST", path: "/v1/payments/{}/void", result: "first", statuses: []string{"status"}, success: []string{"created", "exists"}}
+	args := invocation{arguments: []any{payment_id}, request: request, options: options}
+	return write[PaymentResult](ctx, client, route, args)
+}
+
 // ClosePeriod: Closes a month or quarter to further value dates.
 func (client *Client) ClosePeriod(ctx context.Context, request ClosePeriodRequest, options ...WriteOption) (WriteResult[AgreementOutcome], error) {
 	route := route{method: "POST", path: "/v1/periods/close_period", result: "first", statuses: []string{"status"}, success: []string{"created", "exists"}, isNotIdempotent: true}

@@ -69,6 +69,9 @@ impl Gateway {
         call: &'a CallContext,
     ) -> BoxFuture<'a, Result<String, ExecuteError>> {
         Box::pin(async move {
+            if let ExecCommand::Payment(payment, _) = &command {
+                return Ok(self.preview_payment((command.operation_name(), payment.clone()), call).await?);
+            }
             let line = PreviewLine::try_from(command)?;
             // The preview comes first, so that the audit stream has it as one.
             let preview = self.preview(line.command.clone(), call).await?;
@@ -103,6 +106,12 @@ impl Gateway {
                 }
                 ExecCommand::CreateDescribedTransfers(events, texts) => {
                     format_response(op, &self.submit_described_transfers(&events, &texts, call).await?)
+                }
+                ExecCommand::Payment(command, texts) => {
+                    self.execute_payment((op, command), texts, call).await?
+                }
+                ExecCommand::LookupPayments(ids) => {
+                    format_response(op, &self.lookup_payments(ids, call).await?)
                 }
                 ExecCommand::CreateTransfersWithBalances(events) => {
                     let reply = self.submit_with_receipts(pack_records(&events), call).await?;
@@ -254,6 +263,8 @@ impl Gateway {
             | ExecCommand::CreateTransfers(_)
             | ExecCommand::CreateTransfersWithBalances(_)
             | ExecCommand::CreateDescribedTransfers(..)
+            | ExecCommand::Payment(..)
+            | ExecCommand::LookupPayments(_)
             | ExecCommand::SetLimits(_)
             | ExecCommand::PostPendingChains(_)
             | ExecCommand::VoidPendingChains(_)

@@ -52,6 +52,7 @@ mod metrics_page;
 mod microfinance;
 mod new_shards;
 mod outcome;
+mod payments;
 mod pending_routes;
 mod placement;
 mod preview;

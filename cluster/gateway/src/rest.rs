@@ -23,6 +23,7 @@ mod history;
 mod openapi;
 pub(super) mod operations;
 mod parameters;
+mod payments;
 mod records;
 mod reports;
 pub(super) mod routes;
@@ -47,6 +48,7 @@ use fen_book::operations::{OperationArea, WriteOperation};
 use fen_json::report::{ParameterType, Report, ReportParameters, ReportRoute};
 use fen_json::schema::StringKind;
 use fen_json::{FieldError, FieldPath as Place, Json, abbreviate, quote_large_numbers};
+use fen_ledger::payment::StepKind;
 use fen_shard::caller::Caller;
 use futures_util::TryStreamExt as _;
 use futures_util::future::BoxFuture;
@@ -77,6 +79,7 @@ pub(crate) fn build_rest_router(gateway: Gateway) -> Router {
     });
     writes
         .merge(bank_routes())
+        .merge(payment_routes())
         .route("/v1/commands", post(handle_exec_line))
         .route("/v1/accounts", command_route("create_accounts"))
         .route("/v1/accounts/{id}", lookup_route("lookup_positions"))
@@ -146,6 +149,17 @@ pub(crate) fn build_rest_router(gateway: Gateway) -> Router {
             )
         })
         .with_state(gateway)
+}
+
+/// Builds the router for payments with legs.
+fn payment_routes() -> Router<Gateway> {
+    let search = json_get_route(parameters::FIND_PAYMENTS_PARAMETERS, payments::find_by_reference);
+    Router::new()
+        .route("/v1/payments", command_route("create_payment").merge(search))
+        .route("/v1/payments/{id}", lookup_route("lookup_payments"))
+        .route("/v1/payments/{id}/captures", payments::step_route(StepKind::Capture))
+        .route("/v1/payments/{id}/void", payments::step_route(StepKind::Void))
+        .route("/v1/payments/{id}/refunds", payments::step_route(StepKind::Refund))
 }
 
 /// Builds the router for customer records, access control, documents and payment files.

@@ -69,7 +69,8 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         reversed: true,
         ..AccountFilter::default()
     };
-    let entries = connection.account_transfers(filter)?;
+    let mut entries = connection.account_transfers(filter)?;
+    entries.retain(|entry| !fen_book::mark::is_head(entry));
     let callers = AccountAndEntryRequesters::fetch(connection.as_ref(), account_id, &entries)?;
     if json {
         let mut out = String::from("{\"position\":");

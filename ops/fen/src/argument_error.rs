@@ -34,6 +34,10 @@ pub(crate) enum ArgumentError {
     InvalidExchangeMargin { text: String },
     #[error("{}", translate!("cli-voucher-invalid-line", text))]
     VoucherLine { text: String },
+    #[error("{}", translate!("cli-payment-leg-format"))]
+    PaymentLeg,
+    #[error("{}", translate!("cli-payment-metadata-format"))]
+    Metadata,
     #[error("{}", translate!("cli-microfinance-invalid-kind", text))]
     CollateralKind { text: String },
     #[error("{}", translate!("cli-document-is-not-supported-document-language", text))]

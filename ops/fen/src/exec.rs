@@ -31,6 +31,7 @@ use fen_ledger::{Ledger, LedgerError};
 use fen_tabular::TextReader;
 use fen_workflows::credit::case::JsonField;
 use fen_workflows::description::create_described_transfers;
+use fen_workflows::payment_texts;
 use std::borrow::Cow;
 use std::fs::File;
 use std::io::{BufRead, BufReader, Write};
@@ -168,6 +169,15 @@ fn execute_lines(
             (ExecCommand::CreateDescribedTransfers(transfers, texts), Some(file)) => {
                 let outcomes = create_described_transfers(books.as_ref(), file, &transfers, &texts);
                 outcomes.map(|outcomes| format_response("create_transfers", &outcomes))
+            }
+            (ref command @ ExecCommand::Payment(ref payment, ref texts), Some(file)) => {
+                let outcome = payment_texts::execute_with_texts(books.as_ref(), file, payment, texts);
+                outcome.map(|outcome| format_response(command.operation_name(), &[outcome]))
+            }
+            (ExecCommand::LookupPayments(ids), Some(file)) => {
+                let lookup = |id| payment_texts::lookup_payment(books.as_ref(), Some(file), id);
+                let payments: Result<Vec<_>, _> = ids.into_iter().map(lookup).collect();
+                payments.map(|payments| format_response("lookup_payments", &payments))
             }
             (command, _) => books.execute_parsed(line, command),
         }),

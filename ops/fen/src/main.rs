@@ -100,6 +100,7 @@ mod manual;
 mod microfinance;
 mod model;
 mod order;
+mod payment;
 mod portfolio;
 mod preview;
 mod print;
@@ -201,6 +202,7 @@ enum Command {
     Manual(manual::ManualArguments),
     Model(model::Arguments),
     Pay(transfer::PayArguments),
+    Payment(Box<payment::Arguments>),
     Portfolio(portfolio::Arguments),
     Post(transfer::PostReservationArguments),
     Product(product::Arguments),
@@ -294,6 +296,7 @@ fn can_be_previewed(command: &Command) -> bool {
             | Command::Import(_)
             | Command::Loan(_)
             | Command::Pay(_)
+            | Command::Payment(_)
             | Command::Post(_)
             | Command::Product(_)
             | Command::Receivable(_)
@@ -330,6 +333,7 @@ fn writes_private_files(command: &Command) -> bool {
             | Command::Loan(_)
             | Command::Document(_)
             | Command::Pay(_)
+            | Command::Payment(_)
             | Command::Post(_)
             | Command::Product(_)
             | Command::Takings(_)
@@ -385,6 +389,7 @@ fn run(fen: &Cli) -> Result<Exit, Failure> {
         Command::Model(arguments) => model::run(arguments, fen.json),
         Command::Document(arguments) => document::run(arguments, fen.json),
         Command::Pay(arguments) => transfer::run_pay(arguments, fen.json),
+        Command::Payment(arguments) => payment::run(arguments, fen.json),
         Command::Portfolio(arguments) => portfolio::run(arguments, fen.json),
         Command::Post(arguments) => transfer::run_post_reservation(arguments, fen.json),
         Command::Takings(arguments) => microfinance::takings::run(arguments, fen.json),

@@ -183,6 +183,7 @@ pub(crate) fn describe_transfer(transfer: &Transfer) -> String {
         EntryKind::Loan(event) => describe_loan_posting(transfer, i18n::translate_name(event)),
         EntryKind::Automatic(name) => i18n::translate_name(name).to_owned(),
         EntryKind::Reversal => translate!("cli-statement-reverses-reference", reference),
+        EntryKind::Refund => translate!("cli-statement-refunds-payment", reference),
         EntryKind::Receivable(event) => translate!(
             "cli-statement-receivable-receivable-event",
             receivable = reference,

@@ -301,7 +301,7 @@ pub(crate) fn run_reverse(arguments: &ReverseArguments, json: bool) -> Result<Ex
             json,
         );
     };
-    if paid.flags.contains(TransferFlags::PENDING) {
+    if paid.flags.contains(TransferFlags::PENDING) && fen_book::mark::Mark::of(&paid).is_none() {
         let (post, _) = payment::build_post_transfer(arguments.id, 0);
         paid = find(post, Some(paid.debit_account_id.get()))?.ok_or_else(|| {
             Failure::rejected(translate!("cli-transfer-is-reservation", name)).with_help(translate!(

@@ -38,6 +38,7 @@ mod loans;
 mod membership;
 mod nodes;
 mod overload;
+mod payments;
 mod preview;
 mod proof;
 mod rebalance;

@@ -274,6 +274,27 @@ fn run_decisions(api: &Api<'_>) {
     assert_eq!(api.error_code("lender-1", "decide", "", &application), "invalid_request");
 }
 
+/// Runs the life cycle of a payment as a teller, who may use none of the bank's accounts but cash.
+fn run_payments(api: &Api<'_>) {
+    let open = |id: &str| {
+        api.ok("teller", "createCustomer", "", &json!({"id": id, "ledger": 156}))["results"][0]["account_id"]
+            .clone()
+    };
+    let (payer, payee) = (open("801"), open("802"));
+    let deposit = json!({"id": "804", "legs": [{"debit_account_id": "803", "credit_account_id": payer, "amount": "100"}]});
+    let mut payment = api.example("createPayment");
+    payment["legs"] = json!([{"debit_account_id": payer, "credit_account_id": payee, "amount": "100"}]);
+    let steps = ["capturePayment", "voidPayment", "refundPayment"].map(|name| (name, api.example(name)));
+    for (name, body) in [("createPayment", deposit), ("createPayment", payment)].into_iter().chain(steps) {
+        assert_eq!(api.error_code("auditor", name, "30", &body), "permission_denied");
+        assert_eq!(api.ok("teller", name, "30", &body)["results"][0]["status"], "created", "{name}");
+    }
+    let found = api.get("teller", "lookupPayment", "30");
+    assert_eq!([&found["captured"], &found["refunded"], &found["reference"]], ["60", "10", "order-17"]);
+    assert_eq!(api.get("teller", "findPayments", "?reference=order-17")["payments"], json!([found]));
+    assert_eq!(api.error_code("officer-1", "lookupPayment", "30", &Value::Null), "permission_denied");
+}
+
 fn run_vouchers(api: &Api<'_>) {
     let voucher = api.example("postVoucher");
     let listed =
@@ -355,10 +376,13 @@ async fn openapi_spec_matches_what_the_node_accepts_and_returns() {
     for name in ["grantRole", "revokeRole"] {
         api.ok("administrator", name, "", &api.example(name));
     }
+    let cash = json!({"id": "803", "ledger": 156, "code": 1001});
+    api.ok("administrator", "createAccounts", "", &json!({"events": [cash]}));
     bank.enforce_grants("officer-1").await;
     run_customers(&api);
     run_payment_files(&api);
     run_decisions(&api);
+    run_payments(&api);
     run_vouchers(&api);
     run_approvals(&api);
 

@@ -587,6 +587,7 @@ export type EarlyWithdrawalMethod = (typeof EarlyWithdrawalMethod)[keyof typeof 
 export const EntryKind = {
   payment: "payment",
   reversal: "reversal",
+  refund: "refund",
   loan: "loan",
   automatic: "automatic",
   receivable: "receivable",
@@ -939,6 +940,123 @@ export const PaymentFileState = {
   voids: "voids",
 } as const;
 export type PaymentFileState = (typeof PaymentFileState)[keyof typeof PaymentFileState];
+
+export const PaymentState = {
+  pending: "pending",
+  partly_captured: "partly_captured",
+  posted: "posted",
+  voided: "voided",
+  expired: "expired",
+  refunded: "refunded",
+} as const;
+export type PaymentState = (typeof PaymentState)[keyof typeof PaymentState];
+
+export const PaymentStatus = {
+  linked_event_failed: "linked_event_failed",
+  linked_event_chain_open: "linked_event_chain_open",
+  linked_events_cross_shards: "linked_events_cross_shards",
+  imported_event_crosses_shards: "imported_event_crosses_shards",
+  imported_event_expected: "imported_event_expected",
+  imported_event_not_expected: "imported_event_not_expected",
+  timestamp_must_be_zero: "timestamp_must_be_zero",
+  imported_event_timestamp_out_of_range: "imported_event_timestamp_out_of_range",
+  imported_event_timestamp_must_not_advance: "imported_event_timestamp_must_not_advance",
+  reserved_flag: "reserved_flag",
+  id_must_not_be_zero: "id_must_not_be_zero",
+  id_must_not_be_int_max: "id_must_not_be_int_max",
+  id_must_not_be_the_banks_own: "id_must_not_be_the_banks_own",
+  exists_with_different_flags: "exists_with_different_flags",
+  exists_with_different_pending_id: "exists_with_different_pending_id",
+  exists_with_different_timeout: "exists_with_different_timeout",
+  exists_with_different_debit_account_id: "exists_with_different_debit_account_id",
+  exists_with_different_credit_account_id: "exists_with_different_credit_account_id",
+  exists_with_different_amount: "exists_with_different_amount",
+  exists_with_different_user_data_128: "exists_with_different_user_data_128",
+  exists_with_different_user_data_64: "exists_with_different_user_data_64",
+  exists_with_different_user_data_32: "exists_with_different_user_data_32",
+  exists_with_different_ledger: "exists_with_different_ledger",
+  exists_with_different_code: "exists_with_different_code",
+  exists: "exists",
+  id_used_by_another_payer: "id_used_by_another_payer",
+  id_already_failed: "id_already_failed",
+  flags_are_mutually_exclusive: "flags_are_mutually_exclusive",
+  debit_account_id_must_not_be_zero: "debit_account_id_must_not_be_zero",
+  debit_account_id_must_not_be_int_max: "debit_account_id_must_not_be_int_max",
+  credit_account_id_must_not_be_zero: "credit_account_id_must_not_be_zero",
+  credit_account_id_must_not_be_int_max: "credit_account_id_must_not_be_int_max",
+  accounts_must_be_different: "accounts_must_be_different",
+  pending_id_must_be_zero: "pending_id_must_be_zero",
+  pending_id_must_not_be_zero: "pending_id_must_not_be_zero",
+  pending_id_must_not_be_int_max: "pending_id_must_not_be_int_max",
+  pending_id_must_be_different: "pending_id_must_be_different",
+  timeout_reserved_for_pending_transfer: "timeout_reserved_for_pending_transfer",
+  closing_transfer_must_be_pending: "closing_transfer_must_be_pending",
+  ledger_must_not_be_zero: "ledger_must_not_be_zero",
+  code_must_not_be_zero: "code_must_not_be_zero",
+  debit_account_not_found: "debit_account_not_found",
+  credit_account_not_found: "credit_account_not_found",
+  accounts_must_have_the_same_ledger: "accounts_must_have_the_same_ledger",
+  transfer_must_have_the_same_ledger_as_accounts: "transfer_must_have_the_same_ledger_as_accounts",
+  debit_account_is_a_control_account: "debit_account_is_a_control_account",
+  credit_account_is_a_control_account: "credit_account_is_a_control_account",
+  pending_transfer_not_found: "pending_transfer_not_found",
+  pending_transfer_not_pending: "pending_transfer_not_pending",
+  pending_transfer_has_different_debit_account_id: "pending_transfer_has_different_debit_account_id",
+  pending_transfer_has_different_credit_account_id: "pending_transfer_has_different_credit_account_id",
+  pending_transfer_has_different_ledger: "pending_transfer_has_different_ledger",
+  pending_transfer_has_different_code: "pending_transfer_has_different_code",
+  exceeds_pending_transfer_amount: "exceeds_pending_transfer_amount",
+  pending_transfer_has_different_amount: "pending_transfer_has_different_amount",
+  pending_transfer_already_posted: "pending_transfer_already_posted",
+  pending_transfer_already_voided: "pending_transfer_already_voided",
+  pending_transfer_expired: "pending_transfer_expired",
+  imported_event_timestamp_must_not_regress: "imported_event_timestamp_must_not_regress",
+  imported_event_timestamp_must_postdate_debit_account: "imported_event_timestamp_must_postdate_debit_account",
+  imported_event_timestamp_must_postdate_credit_account: "imported_event_timestamp_must_postdate_credit_account",
+  imported_event_timeout_must_be_zero: "imported_event_timeout_must_be_zero",
+  debit_account_already_closed: "debit_account_already_closed",
+  credit_account_already_closed: "credit_account_already_closed",
+  overflows_debits_pending: "overflows_debits_pending",
+  overflows_credits_pending: "overflows_credits_pending",
+  overflows_debits_posted: "overflows_debits_posted",
+  overflows_credits_posted: "overflows_credits_posted",
+  overflows_debits: "overflows_debits",
+  overflows_credits: "overflows_credits",
+  overflows_timeout: "overflows_timeout",
+  exceeds_credits: "exceeds_credits",
+  exceeds_debits: "exceeds_debits",
+  debit_account_is_dormant: "debit_account_is_dormant",
+  customer_may_not_pay: "customer_may_not_pay",
+  exceeds_customer_day_max: "exceeds_customer_day_max",
+  exceeds_customer_year_max: "exceeds_customer_year_max",
+  exceeds_customer_owed_max: "exceeds_customer_owed_max",
+  customer_is_closed: "customer_is_closed",
+  exceeds_customer_balance_max: "exceeds_customer_balance_max",
+  exceeds_holds: "exceeds_holds",
+  payee_not_allowed: "payee_not_allowed",
+  outside_dates_of_rule: "outside_dates_of_rule",
+  exceeds_payment_max: "exceeds_payment_max",
+  exceeds_day_max: "exceeds_day_max",
+  exceeds_total_max: "exceeds_total_max",
+  exceeds_payments_max: "exceeds_payments_max",
+  period_is_closed: "period_is_closed",
+  takes_back_a_part: "takes_back_a_part",
+  takes_back_nothing: "takes_back_nothing",
+  takes_back_the_banks_own: "takes_back_the_banks_own",
+  created: "created",
+  leg_count_out_of_range: "leg_count_out_of_range",
+  amount_must_not_be_zero: "amount_must_not_be_zero",
+  reservation_needs_one_payer: "reservation_needs_one_payer",
+  exists_with_different_request: "exists_with_different_request",
+  payment_not_found: "payment_not_found",
+  amounts_do_not_match_legs: "amounts_do_not_match_legs",
+  payment_not_pending: "payment_not_pending",
+  payment_expired: "payment_expired",
+  exceeds_reserved_amount: "exceeds_reserved_amount",
+  exceeds_refundable_amount: "exceeds_refundable_amount",
+  too_many_steps: "too_many_steps",
+} as const;
+export type PaymentStatus = (typeof PaymentStatus)[keyof typeof PaymentStatus];
 
 export const PeriodUnit = {
   day: "day",
@@ -1491,6 +1609,16 @@ export interface CallGuaranteeRequest {
   effective_on?: IsoDate;
 }
 
+/** A capture or a refund. Without an amount, it takes all that is left. */
+export interface CapturePaymentRequest {
+  /** The idempotency key. */
+  id: bigint;
+  /** A total, which is divided among the legs in proportion to what each has left. */
+  amount?: bigint;
+  /** Instead of a total: an amount for each of the payment's legs. */
+  leg_amounts?: bigint[];
+}
+
 /** The resolution of a chain of pending transfers. */
 export interface ChainEnd {
   /** The idempotency key. */
@@ -1709,6 +1837,30 @@ export interface CreateCustomerRequest {
   ledger: number;
   /** The bank's code for the kind of account; defaults to 1. */
   code?: number;
+}
+
+/** A payment with one or more legs, which are posted all or none. */
+export interface CreatePaymentRequest {
+  /** The idempotency key, and the payment's id. */
+  id: bigint;
+  /** Who pays whom, in one currency. */
+  legs: NewLeg[];
+  /** The total, which is required if a leg has a share. */
+  amount?: bigint;
+  /** With false, the amount is only reserved until it is captured or voided; defaults to true. */
+  capture?: boolean;
+  /** The bank's code for the kind of payment; defaults to 1. */
+  code?: number;
+  /** What the payment is for. The statements of all parties show it. */
+  description?: string;
+  /** The currency; defaults to that of the first payer's account, which then has to be read. */
+  ledger?: number;
+  /** The application's own texts by name. */
+  metadata?: Record<string, string>;
+  /** The application's own text, such as an order number, by which the payment can be found. */
+  reference?: string;
+  /** The seconds after which a reserved payment expires; by default it never does. */
+  timeout?: number;
 }
 
 /** The arguments of `createTransfer`. */
@@ -2048,6 +2200,14 @@ export interface FinancialStatementSection {
 /** One statement for each currency. */
 export interface FinancialStatements {
   statements: FinancialStatement[];
+}
+
+/** The arguments of `findPayments`. */
+export interface FindPaymentsRequest {
+  /** The reference, exactly as it was given. */
+  reference: string;
+  /** The `next` cursor of the previous page. */
+  after?: string;
 }
 
 /** A rate that follows a reference rate. Each loan keeps its margin. */
@@ -2916,6 +3076,15 @@ export interface MonthReport {
   scores: Record<string, number>;
 }
 
+/** What one account pays to another: an amount or a share. */
+export interface NewLeg {
+  debit_account_id: bigint;
+  credit_account_id: bigint;
+  amount?: bigint;
+  /** A percentage of what the legs with an amount leave of the total. The shares add up to 100. */
+  share?: Decimal;
+}
+
 /** The fields of `open_deposit`. `effective_on` is the business date, or sets the first one if the bank has none yet. */
 export interface OpenDepositRequest {
   /** The account. */
@@ -3017,6 +3186,33 @@ export interface PassReceivableRequest {
   recourse?: boolean;
 }
 
+/** A payment and all that has happened to it. Its texts are empty if they were erased or the caller may not read them. */
+export interface Payment {
+  id: bigint;
+  state: PaymentState;
+  /** Nanoseconds since 1970. */
+  timestamp: bigint;
+  ledger: number;
+  code: number;
+  /** The sum of the legs. */
+  amount: bigint;
+  /** What can still be captured. */
+  reserved: bigint;
+  /** What was paid or captured. */
+  captured: bigint;
+  refunded: bigint;
+  /** Whether it was paid at once. */
+  capture: boolean;
+  /** When its reservation ends, in nanoseconds since 1970. */
+  expires_at: bigint | null;
+  reference: string;
+  description: string;
+  metadata: Record<string, string>;
+  legs: PaymentLeg[];
+  captures: PaymentPart[];
+  refunds: PaymentPart[];
+}
+
 /** The description of a payment. */
 export interface PaymentDescription {
   text: string;
@@ -3050,6 +3246,32 @@ export interface PaymentFileList {
   files: PaymentFile[];
 }
 
+/** A leg of a payment. */
+export interface PaymentLeg {
+  debit_account_id: bigint;
+  credit_account_id: bigint;
+  amount: bigint;
+  /** What was paid or captured. */
+  captured: bigint;
+  refunded: bigint;
+}
+
+/** The payments with a reference, oldest first. */
+export interface PaymentPage {
+  payments: Payment[];
+  /** The cursor of the next page. */
+  next: string | null;
+}
+
+/** A capture or a refund. */
+export interface PaymentPart {
+  id: bigint;
+  /** Nanoseconds since 1970. */
+  timestamp: bigint;
+  amount: bigint;
+  leg_amounts: bigint[];
+}
+
 /** A borrower's promise to pay. */
 export interface PaymentPromise {
   id: bigint;
@@ -3061,6 +3283,15 @@ export interface PaymentPromise {
   paid: bigint;
   /** open, kept, broken or replaced. */
   state: string;
+}
+
+/** The result of creating, capturing, voiding or refunding a payment. */
+export interface PaymentResult {
+  /** Nanoseconds since 1970. */
+  timestamp: bigint;
+  status: PaymentStatus;
+  /** The index of the leg that was rejected. */
+  leg: number | null;
 }
 
 /** The interval between instalments. */
@@ -3539,6 +3770,16 @@ export interface RecoverRequest {
   account_id?: bigint;
   /** Defaults to the business date. */
   effective_on?: IsoDate;
+}
+
+/** A capture or a refund. Without an amount, it takes all that is left. */
+export interface RefundPaymentRequest {
+  /** The idempotency key. */
+  id: bigint;
+  /** A total, which is divided among the legs in proportion to what each has left. */
+  amount?: bigint;
+  /** Instead of a total: an amount for each of the payment's legs. */
+  leg_amounts?: bigint[];
 }
 
 /** The fields of `refund`. */
@@ -4260,6 +4501,12 @@ export interface VintagePoint {
   bad_30_percent: Decimal | null;
   /** PAR 90 plus write-offs, as a share of the total disbursed. */
   bad_90_percent: Decimal | null;
+}
+
+/** The void of all that a payment still reserves. */
+export interface VoidPaymentRequest {
+  /** The idempotency key. */
+  id: bigint;
 }
 
 /** Chains of pending transfers to post or void. */

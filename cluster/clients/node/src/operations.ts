@@ -805,6 +805,63 @@ export abstract class Operations {
     );
   }
 
+  /** Pays all or a part of what a payment reserves; the rest stays reserved. */
+  capturePayment(payment_id: bigint, request: models.CapturePaymentRequest, options: WriteOptions = {}): Promise<WriteResult<models.PaymentResult>> {
+    return this.#calls.write(
+      { method: "POST", path: "/v1/payments/{}/captures", result: "first", request: "CapturePaymentRequest", response: "PaymentResult", statuses: ["status"], success: ["created", "exists"] },
+      { pathArguments: [payment_id], request, options },
+    );
+  }
+
+  /** Pays or reserves one or more legs, all or none. */
+  createPayment(request: models.CreatePaymentRequest, options: WriteOptions = {}): Promise<WriteResult<models.PaymentResult>> {
+    return this.#calls.write(
+      { method: "POST", path: "/v1/payments", result: "first", request: "CreatePaymentRequest", response: "PaymentResult", statuses: ["status"], success: ["created", "exists"] },
+      { request, options },
+    );
+  }
+
+  /** Finds the payments with a reference. */
+  findPayments(request: models.FindPaymentsRequest, options: CallOptions = {}): Promise<models.PaymentPage> {
+    return this.#calls.read(
+      { method: "GET", path: "/v1/payments", result: "body", request: "FindPaymentsRequest", response: "PaymentPage" },
+      { request, options },
+    );
+  }
+
+  /** Iterates over the payments of all pages, with one request per page. Finds the payments with a reference. */
+  iterPayments(request: models.FindPaymentsRequest, options: CallOptions = {}): AsyncGenerator<models.Payment> {
+    return this.#calls.paged(
+      { method: "GET", path: "/v1/payments", result: "body", request: "FindPaymentsRequest", response: "PaymentPage" },
+      { request, options },
+      "payments",
+    );
+  }
+
+  /** Returns a payment with its state, legs, captures and refunds. */
+  lookupPayment(id: bigint, options: CallOptions = {}): Promise<models.Payment> {
+    return this.#calls.read(
+      { method: "GET", path: "/v1/payments/{}", result: "body", response: "Payment" },
+      { pathArguments: [id], options },
+    );
+  }
+
+  /** Returns all or a part of what was paid. */
+  refundPayment(payment_id: bigint, request: models.RefundPaymentRequest, options: WriteOptions = {}): Promise<WriteResult<models.PaymentResult>> {
+    return this.#calls.write(
+      { method: "POST", path: "/v1/payments/{}/refunds", result: "first", request: "RefundPaymentRequest", response: "PaymentResult", statuses: ["status"], success: ["created", "exists"] },
+      { pathArguments: [payment_id], request, options },
+    );
+  }
+
+  /** Releases all that a payment still reserves. */
+  voidPayment(payment_id: bigint, request: models.VoidPaymentRequest, options: WriteOptions = {}): Promise<WriteResult<models.PaymentResult>> {
+    return this.#calls.write(
+      { method: "POST", path: "/v1/payments/{}/void", result: "first", request: "VoidPaymentRequest", response: "PaymentResult", statuses: ["status"], success: ["created", "exists"] },
+      { pathArguments: [payment_id], request, options },
+    );
+  }
+
   /** Closes a month or quarter to further value dates. */
   closePeriod(request: models.ClosePeriodRequest, options: WriteOptions = {}): Promise<WriteResult<models.AgreementOutcome>> {
     return this.#calls.write(

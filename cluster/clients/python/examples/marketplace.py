@@ -7,21 +7,16 @@ import sys
 from datetime import date, timedelta
 from decimal import Decimal
 
-from fen_client import Client, Refused, Transfer, TransferFlags, customer_of, event_of, from_minor, new_id
-from fen_client.models import AccountFlag, Period, PeriodUnit
+from fen_client import Client, Refused, customer_of, event_of, from_minor, new_id
+from fen_client.models import EntryState, NewLeg, Period, PeriodUnit
 
 USD, PAY_IN_FOUR, FEE_PERCENT = 840, 4, 10
 BANK, FEES = 9_001, 9_002  # The marketplace's own accounts.
-OWN, ESCROW, PAYMENT = 1, 2, 10  # Codes, which the application chooses.
 
 
-def pay(fen: Client, key: int, order: int, *legs: tuple[int, int, int]) -> None:
-    """Posts all the legs (payer, payee, cents) or none. A repeat with the same key posts nothing."""
-    transfers = [Transfer(key + n, *leg, USD, PAYMENT, TransferFlags.LINKED, user_data_128=order) for n, leg in enumerate(legs)]
-    transfers[-1].flags = TransferFlags.NONE
-    results = fen.create_transfers(transfers)
-    if results[0].status != "exists":
-        results.check()
+def top_up(fen: Client, key: int, account: int, cents: int) -> None:
+    """A repeat with the same key posts nothing, here and in every other write."""
+    fen.create_payment(id=key, legs=[NewLeg(debit_account_id=BANK, credit_account_id=account, amount=cents)]).check()
 
 
 def balance(fen: Client, account: int) -> int:
@@ -36,26 +31,32 @@ def sign_up(fen: Client, user: int, name: str) -> int:
     return opened.account_id
 
 
-def check_out(fen: Client, order: int, buyer: int, items: dict[int, tuple[int, int]]) -> None:
-    """Pays each item (seller, price) into an escrow account that has the item's id and names its seller."""
-    no_overdraft = [AccountFlag.DEBITS_MUST_NOT_EXCEED_CREDITS]
-    for item, (seller, _) in items.items():
-        fen.create_account(id=item, ledger=USD, code=ESCROW, flags=no_overdraft, user_data_128=seller).check()
-    pay(fen, order, order, *[(buyer, item, price) for item, (_, price) in items.items()])
+def split(cents: int) -> list[int]:
+    """Returns the seller's part of a price, and the fee."""
+    fee = cents * FEE_PERCENT // 100
+    return [cents - fee, fee]
 
 
-def refund(fen: Client, key: int, item: int, cents: int) -> None:
-    """Returns a part of an item's price. The ledger rejects more than its escrow holds."""
-    payment = fen.get_account_transfers(item, limit=1)[0]
-    pay(fen, key, payment.user_data_128, (item, payment.debit_account_id, cents))
+def check_out(fen: Client, order: int, number: str, buyer: int, items: list[tuple[int, int]]) -> None:
+    """Reserves the price of each item (seller, cents) for a week. An item has two legs: the seller's and the fee."""
+    parts = [part for seller, cents in items for part in zip((seller, FEES), split(cents), strict=True)]
+    legs = [NewLeg(debit_account_id=buyer, credit_account_id=payee, amount=cents) for payee, cents in parts]
+    fen.create_payment(
+        id=order, legs=legs, capture=False, timeout=7 * 86_400, reference=number, description=f"Order {number}"
+    ).check()
 
 
-def release(fen: Client, item: int) -> None:
-    """Divides what is left in escrow between the seller and the marketplace."""
-    if held := balance(fen, item):
-        seller, order = fen.lookup_account(item).account.user_data_128, fen.get_account_transfers(item, limit=1)[0].user_data_128
-        fee = held * FEE_PERCENT // 100
-        pay(fen, new_id(), order, (item, seller, held - fee), (item, FEES, fee))
+def ship(fen: Client, key: int, order: int, item: int) -> None:
+    """Pays an item's seller and its fee. The other items stay reserved."""
+    legs = fen.lookup_payment(order).legs
+    fen.capture_payment(order, id=key, leg_amounts=[leg.amount if n // 2 == item else 0 for n, leg in enumerate(legs)]).check()
+
+
+def refund(fen: Client, key: int, order: int, item: int, cents: int) -> None:
+    """Returns a part of an item's price, with its fee. The ledger rejects more than was paid."""
+    amounts = [0] * len(fen.lookup_payment(order).legs)
+    amounts[2 * item : 2 * item + 2] = split(cents)
+    fen.refund_payment(order, id=key, leg_amounts=amounts).check()
 
 
 def finance(fen: Client, key: int, order: int, buyer: int, cents: int, today: date) -> int:
@@ -67,34 +68,35 @@ def finance(fen: Client, key: int, order: int, buyer: int, cents: int, today: da
 
 def main(fen: Client) -> None:
     for own in (BANK, FEES):
-        fen.create_account(id=own, ledger=USD, code=OWN).check()
+        fen.create_account(id=own, ledger=USD, code=1).check()
     period, down = Period(unit=PeriodUnit.WEEK, every=2), Decimal(25)
     fen.put_product(
         id=PAY_IN_FOUR, ledger=USD, annual_rate=Decimal(0), down_payment_percent=down, periods=3, period=period, auto_debit=True
     ).check()
     ada, lamps, rugs = (sign_up(fen, new_id(), name) for name in ("Ada Byrne", "Lamp Works", "Rug Loft"))
-    pay(fen, new_id(), 0, (BANK, ada, 50_00))
+    top_up(fen, new_id(), ada, 50_00)
 
-    order, lamp, rug, today = new_id(), new_id(), new_id(), fen.get_day_end().business_date or date(2026, 3, 2)
+    order, lamp, rug, today = new_id(), 0, 1, fen.get_day_end().business_date or date(2026, 3, 2)
     loan = finance(fen, new_id(), order, ada, 200_00, today)
-    check_out(fen, order, ada, {lamp: (lamps, 80_00), rug: (rugs, 120_00)})
+    check_out(fen, order, "A-17", ada, [(lamps, 80_00), (rugs, 120_00)])
     print("Instalments:", *[from_minor(one.due.principal) for one in fen.lookup_loan(loan).instalments], flush=True)
 
-    refund(fen, new_id(), rug, 20_00)
+    for item in (lamp, rug):
+        ship(fen, new_id(), order, item)
+    refund(fen, new_id(), order, rug, 20_00)
     try:
-        refund(fen, new_id(), rug, 100_01)
+        refund(fen, new_id(), order, rug, 100_01)
     except Refused as refused:
         print("Second refund:", refused.status)
-    for item in (lamp, rug):
-        release(fen, item)
     print("Sellers and fees:", *[from_minor(balance(fen, account)) for account in (lamps, rugs, FEES)])
-    print("Order:", *map(from_minor, sorted(one.amount for one in fen.iter_transfers(reference=str(order)))))
+    for payment in fen.iter_payments(reference="A-17"):
+        print("Order:", payment.state.value, from_minor(payment.captured), from_minor(payment.refunded))
 
     fen.close_days(through=today + timedelta(weeks=2)).check()
-    pay(fen, new_id(), 0, (BANK, ada, 130_00))
+    top_up(fen, new_id(), ada, 130_00)
     fen.close_days(through=today + timedelta(weeks=6)).check()
     print("Loan:", *[event.kind.value for event in map(event_of, fen.feed(follow=False)) if event and event.loan_id == loan])
-    print("Ada:", *[from_minor(line.amount) for line in fen.iter_account_statement(ada)])
+    print("Ada:", *[from_minor(line.amount) for line in fen.iter_account_statement(ada) if line.state == EntryState.POSTED])
 
 
 if __name__ == "__main__":

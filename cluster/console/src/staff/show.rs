@@ -310,6 +310,10 @@ fn describe_entry_kind(transfer: &Transfer, kind: EntryKind) -> Html {
         EntryKind::Reversal => {
             render_link(&format!("/console/transfers/{}", format_id(subject)), strings.reversal)
         }
+        EntryKind::Refund => render_link(
+            &format!("/console/transfers/{}", format_id(subject)),
+            &localized_ledger_term("refund"),
+        ),
         EntryKind::Loan(name) if subject != 0 => {
             html! { (strings.loan) " " (loan_link(LoanNumber(subject))) " " (term(name)) }
         }

@@ -221,3 +221,6 @@ pub(super) const SUBMIT_FILE_PARAMETERS: &[RestQueryParameter] = &[
 ];
 pub(super) const FILE_REPORT_PARAMETERS: &[RestQueryParameter] =
     &[optional_parameter("format", Enumeration("FileReportFormat"), "Defaults to csv; xml is pain.002")];
+
+pub(super) const FIND_PAYMENTS_PARAMETERS: &[RestQueryParameter] =
+    &[required_parameter("reference", Text, "The reference, exactly as it was given"), PAGE_CURSOR_PARAMETER];

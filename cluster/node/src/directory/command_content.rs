@@ -191,6 +191,7 @@ pub fn read_operation_for_command(command: &ExecCommand) -> Option<Operation> {
         | ExecCommand::AccountBalances(_)
         | ExecCommand::QueryAccounts(_) => Operation::ReadAccounts,
         ExecCommand::LookupTransfers(_)
+        | ExecCommand::LookupPayments(_)
         | ExecCommand::AccountTransfers(_)
         | ExecCommand::QueryTransfers(_) => Operation::ReadTransfers,
         ExecCommand::Report(report) => read_operation_for_report(report),
@@ -202,6 +203,7 @@ pub fn read_operation_for_command(command: &ExecCommand) -> Option<Operation> {
         | ExecCommand::CreateTransfers(_)
         | ExecCommand::CreateTransfersWithBalances(_)
         | ExecCommand::CreateDescribedTransfers(..)
+        | ExecCommand::Payment(..)
         | ExecCommand::SetLimits(_)
         | ExecCommand::PostPendingChains(_)
         | ExecCommand::VoidPendingChains(_)

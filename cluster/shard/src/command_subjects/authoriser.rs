@@ -25,11 +25,13 @@ use fen_book::agreement::command::{AgreementAction, AgreementOperation};
 use fen_book::command::kind;
 use fen_book::loan::order::LoanOperation;
 use fen_book::loan::product::Product;
+use fen_book::mark::payments_account;
 use fen_book::voucher::is_general_ledger_account;
 use fen_book::{
     Account, AccountFlags, AccountId, AccountOpening, Behaviour, ChainEnd, LimitChange, ProductNumber,
     Transfer, TransferFlags,
 };
+use zerocopy::IntoBytes as _;
 
 /// Authorises commands for one principal, using the grants at a log position or a gateway's current copy.
 #[derive(Clone, Copy)]
@@ -111,6 +113,13 @@ impl<'a> CommandAuthoriser<'a> {
                     ledger: account.ledger.get(),
                     ..EventAttributes::default()
                 };
+                // The first payment that needs the payments account opens it.
+                let ledger = iter_packed_records::<Account>(bytes).next().map(|account| account.ledger);
+                if let Some(account) = ledger.map(payments_account).filter(|one| one.as_bytes() == bytes)
+                    && self.behaviour_version.protects_payments_with_legs()
+                {
+                    return self.authorise(Operation::CreateTransfers, std::iter::once(in_ledger(account)));
+                }
                 let decision =
                     self.authorise(operation, iter_packed_records::<Account>(bytes).map(in_ledger));
                 // A second accountant approves the general ledger's accounts, in place of a loan officer.

@@ -2,13 +2,15 @@
 
 use super::moved::POST_OR_VOID;
 use fen_book::agreement::command::AgreementOperation;
+use fen_book::mark::uses_payments_account;
 use fen_book::{AccountId, Transfer};
 
 /// Returns the accounts of a payment or reservation. A post or void counts only with the payer of its reservation,
-/// because the shard that decides it may not have the payee.
+/// because the shard that decides it may not have the payee. A payment's head or reservation pays nothing to its payee.
 pub fn of_transfer(transfer: &Transfer) -> impl Iterator<Item = AccountId> + use<> {
     let is_new = !transfer.flags.intersects(POST_OR_VOID);
-    is_new.then_some([transfer.debit_account_id, transfer.credit_account_id]).into_iter().flatten()
+    let payee = (!uses_payments_account(transfer)).then_some(transfer.credit_account_id);
+    [Some(transfer.debit_account_id), payee].into_iter().flatten().filter(move |_| is_new)
 }
 
 /// Returns an agreement's account, the payee of its automatic transfers and the holders of its receivable.

@@ -1,7 +1,7 @@
 //! The `Connection` implementation for an embedded ledger.
 
 use crate::lines::execute_command;
-use crate::preview::{Preview, PreviewLine, take_preview_flag};
+use crate::preview::{Preview, PreviewLine, format_payment_preview, take_preview_flag};
 use crate::products::lookup_products;
 use crate::{
     Connection, ConnectionError, ExportResponse, LoanEventAmounts, PendingReply, Query, QueryResponse,
@@ -15,6 +15,7 @@ use fen_json::reply::format_response;
 use fen_json::report::{Report, ReportResults};
 use fen_ledger::export::{self, ExportPageRequest, ExportRequest, LINES_MAX};
 use fen_ledger::past::HistorySource as _;
+use fen_ledger::payment::{self, PaymentCommand};
 use fen_ledger::search::{self, Bounds};
 use fen_ledger::{
     Account, AccountSearch, Body, Cursor, Direction, FoundTransfers, Ledger, LoanNumber, Period, Statement,
@@ -31,6 +32,15 @@ fn run_report(ledger: &Ledger, report: Report) -> ConnectionResult<ReportResults
 
 fn preview(ledger: &Ledger, command: Body) -> ConnectionResult<Preview> {
     Ok(ledger.preview_with(command, LoanResponse::from_book)?)
+}
+
+fn preview_payment(ledger: &Ledger, op: &str, command: &PaymentCommand) -> ConnectionResult<String> {
+    payment::check_can_preview(command)?;
+    match payment::run_blocking(payment::plan_preview(ledger, command))? {
+        Err(outcome) => Ok(format_response(op, &[outcome])),
+        Ok(chain) => format_payment_preview(op, &chain, &preview(ledger, Body::Transfers(chain.clone()))?)
+            .ok_or_else(crate::response_mismatch),
+    }
 }
 
 impl Connection for Ledger {
@@ -108,6 +118,9 @@ impl Connection for Ledger {
         if !is_preview {
             return self.execute_parsed(&line, command);
         }
+        if let ExecCommand::Payment(payment, _) = &command {
+            return preview_payment(self, command.operation_name(), payment);
+        }
         let line = PreviewLine::try_from(command).map_err(invalid_field)?;
         line.customer.map_or(Ok(()), |customer| self.require_customer(customer))?;
         line.format(&preview(self, line.command.clone())?)
@@ -120,6 +133,10 @@ impl Connection for Ledger {
             return Ok(format_response(op, &run_report(self, report)?.into_documents()));
         }
         Ok(execute_command(self, command)?)
+    }
+
+    fn clock(&self) -> Timestamp {
+        Ledger::clock(self)
     }
 
     fn shard_count(&self) -> Option<usize> {

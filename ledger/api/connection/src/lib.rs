@@ -16,6 +16,7 @@ mod error_code;
 mod id_state;
 mod interceptor;
 mod lines;
+mod payments;
 mod preview;
 mod products;
 mod query;
@@ -27,14 +28,16 @@ pub use error_code::{ErrorCode, RejectedRequest};
 pub use fen_json::report::{Report, ReportDocument, report_query};
 pub use id_state::TransferIdState;
 pub use interceptor::Interceptor;
-pub use preview::{Preview, PreviewLine, check_preview_is_whole, preview_member, take_preview_flag};
+pub use preview::{
+    Preview, PreviewLine, check_preview_is_whole, format_payment_preview, preview_member, take_preview_flag,
+};
 pub use products::StoredProduct;
 pub use query::{ExportResponse, LoanEventAmounts, Query, QueryResponse};
 pub use texts::{RemittanceNodes, RemittanceUploadChunk};
 
 use fen_book::{Account, AccountId, Reply, Transfer, TransferId};
 use fen_json::command::ExecCommand;
-use fen_ledger::{Body, InvalidRequest, LedgerError, Ticket};
+use fen_ledger::{Body, Clock as _, InvalidRequest, LedgerError, SystemClock, Ticket, Timestamp};
 use std::sync::Arc;
 use std::time::Instant;
 use thiserror::Error;
@@ -140,6 +143,11 @@ pub trait Connection: Send + Sync {
     /// See [`Connection::execute_line`].
     fn execute_parsed(&self, line: &str, _command: ExecCommand) -> Result<String, ConnectionError> {
         self.execute_line(line)
+    }
+
+    /// Returns the ledger's time, which for a cluster is this machine's.
+    fn clock(&self) -> Timestamp {
+        SystemClock.now()
     }
 
     /// Returns the number of shards that process commands in parallel, or `None` for an embedded ledger. The

@@ -6,6 +6,7 @@ use fen_book::loan::command::LoanReply;
 use fen_book::{Reply, TIMESTAMP_MAX, Timestamp};
 use fen_json::command::ExecCommand;
 use fen_json::loans::LoanEventRequest;
+use fen_json::payments::PaymentResponse;
 use fen_json::reply::format_response;
 use fen_ledger::past::HistorySource as _;
 use fen_ledger::{Body, Ledger, LedgerError};
@@ -29,6 +30,14 @@ pub(crate) fn execute_command(ledger: &Ledger, command: ExecCommand) -> Result<S
             execute_write(ledger, op, Body::TransfersWithBalances(events))
         }
         ExecCommand::CreateDescribedTransfers(..) => Err(fen_ledger::InvalidRequest::NoCustomerFile.into()),
+        ExecCommand::Payment(_, texts) if !texts.is_empty() => {
+            Err(fen_ledger::InvalidRequest::NoCustomerFile.into())
+        }
+        ExecCommand::Payment(command, _) => Ok(format_response(op, &[ledger.execute_payment(&command)?])),
+        ExecCommand::LookupPayments(ids) => {
+            let find = |id| Ok(ledger.lookup_payment(id)?.map(|payment| PaymentResponse::new(&payment, &[])));
+            Ok(format_response(op, &ids.into_iter().map(find).collect::<Result<Vec<_>, LedgerError>>()?))
+        }
         ExecCommand::SetLimits(events) => execute_write(ledger, op, Body::Limits(events)),
         ExecCommand::PostPendingChains(events) | ExecCommand::VoidPendingChains(events) => {
             execute_write(ledger, op, Body::ChainEnds(events))

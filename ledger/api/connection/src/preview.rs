@@ -12,6 +12,8 @@ use fen_json::loan_reply::LoanResponse;
 use fen_json::loans::LoanEventRequest;
 use fen_json::reply::{JsonResponse, format_response};
 use fen_json::{FieldError, FieldPath};
+use fen_ledger::Transfer;
+use fen_ledger::payment::PaymentOutcome;
 use fen_ledger::{Body, InvalidRequest, OpenedAccount};
 use serde::Deserialize;
 use serde_json::value::RawValue;
@@ -101,7 +103,9 @@ impl TryFrom<ExecCommand> for PreviewLine {
                 command.encoding_rejection().map_or(Ok(()), |status| Err(invalid(status.name())))?;
                 Body::Agreements(command.encode())
             }
+            ExecCommand::Payment(..) => unreachable!("a payment is planned before it is previewed"),
             ExecCommand::Report(_)
+            | ExecCommand::LookupPayments(_)
             | ExecCommand::LookupProducts(_)
             | ExecCommand::LookupAccounts(_)
             | ExecCommand::LookupTransfers(_)
@@ -129,9 +133,19 @@ impl PreviewLine {
             (Reply::Accounts(outcomes), Some(opened)) => format_response(self.op, &[(outcomes[0], opened)]),
             (reply, _) => format_reply(self.op, reply),
         };
-        let results = results.strip_suffix('}').expect("a response is an object");
-        Ok(format!("{results},{}}}", preview_member(preview)))
+        Ok(with_preview(&results, preview))
     }
+}
+
+fn with_preview(response: &str, preview: &Preview) -> String {
+    let results = response.strip_suffix('}').expect("a response is an object");
+    format!("{results},{}}}", preview_member(preview))
+}
+
+/// Formats the response to the preview of a payment's chain. Returns `None` if the preview is of something else.
+pub fn format_payment_preview(op: &str, chain: &[Transfer], preview: &Preview) -> Option<String> {
+    let Reply::Transfers(outcomes) = &preview.reply else { return None };
+    Some(with_preview(&format_response(op, &[PaymentOutcome::of_chain(chain, outcomes)]), preview))
 }
 
 /// Checks that a preview covers all that its caller would execute.

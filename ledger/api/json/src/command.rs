@@ -6,13 +6,16 @@ use crate::descriptions::Description;
 use crate::filters::{read_account_filter, read_query_filter};
 use crate::line::{open_line, read_ids};
 use crate::loans::LoanEventRequest;
+use crate::payments::{
+    CreatePayment, LOOKUP_PAYMENTS_MAX, PartOfPayment, PaymentTexts, VoidPayment, read_step_line,
+};
 use crate::products::{PutProduct, read_loan_product};
 use crate::read::{Fields, Object};
 use crate::records::{AccountEvent, CreateAccounts, CreateTransfers, EndChains, SetLimits};
 use crate::report::Report;
 use crate::requests::{self, Operation};
 use crate::schema::{Schemas, describe_requests};
-use crate::values::BookingDate;
+use crate::values::{Batch, BookingDate, Id};
 use crate::{FieldError, Json};
 use fen_book::agreement::command::{AGREEMENT_OPERATIONS_MAX, AgreementOperation};
 use fen_book::deposit::product::DepositProduct;
@@ -22,6 +25,7 @@ use fen_book::{
     Account, AccountFilter, AccountId, AccountOpening, BusinessDate, ChainEnd, EVENTS_MAX, LimitChange,
     QueryFilter, TIMESTAMP_MAX, Transfer, TransferFlags, TransferId,
 };
+use fen_ledger::payment::{PaymentCommand, StepKind};
 use fen_ledger::{NewAccount, ProductNumber};
 use schemars::JsonSchema;
 use serde::Deserialize;
@@ -41,6 +45,10 @@ pub enum ExecCommand {
     CreateTransfersWithBalances(Vec<Transfer>),
     /// `create_transfers`, when an event has a description
     CreateDescribedTransfers(Vec<Transfer>, Vec<Description>),
+    /// `create_payment`, `capture_payment`, `void_payment` or `refund_payment`
+    Payment(PaymentCommand, PaymentTexts),
+    /// `lookup_payments`
+    LookupPayments(Vec<TransferId>),
     /// `set_limits`
     SetLimits(Vec<LimitChange>),
     /// `post_pending_chains`
@@ -80,11 +88,16 @@ pub enum ExecCommand {
 }
 
 /// All ops except those of [`WriteOperation`] and [`Report`]. They are listed in the error for an unknown op.
-pub const OPERATION_NAMES: [&str; 19] = [
+pub const OPERATION_NAMES: [&str; 24] = [
     "create_customer",
     "add_account",
     "create_accounts",
     "create_transfers",
+    "create_payment",
+    "capture_payment",
+    "void_payment",
+    "refund_payment",
+    "lookup_payments",
     "set_limits",
     "post_pending_chains",
     "void_pending_chains",
@@ -112,6 +125,13 @@ impl ExecCommand {
             Self::CreateTransfers(_)
             | Self::CreateTransfersWithBalances(_)
             | Self::CreateDescribedTransfers(..) => "create_transfers",
+            Self::Payment(PaymentCommand::Create(_), _) => "create_payment",
+            Self::Payment(PaymentCommand::Step(step), _) => match step.kind {
+                StepKind::Capture => "capture_payment",
+                StepKind::Void => "void_payment",
+                StepKind::Refund => "refund_payment",
+            },
+            Self::LookupPayments(_) => "lookup_payments",
             Self::SetLimits(_) => "set_limits",
             Self::PostPendingChains(_) => "post_pending_chains",
             Self::VoidPendingChains(_) => "void_pending_chains",
@@ -155,6 +175,11 @@ pub fn parse_command(json: &Json) -> Result<ExecCommand, FieldError> {
         }
         "create_accounts" => create_accounts(&line.read::<CreateAccounts>()?.events.0)?,
         "create_transfers" => create_transfers(&line.read()?)?,
+        "create_payment" => line.read::<CreatePayment>()?.into_command()?,
+        "capture_payment" => read_step_line(StepKind::Capture, line)?,
+        "void_payment" => read_step_line(StepKind::Void, line)?,
+        "refund_payment" => read_step_line(StepKind::Refund, line)?,
+        "lookup_payments" => ExecCommand::LookupPayments(line.read::<LookupPayments>()?.ids.into_vec()),
         "set_limits" => ExecCommand::SetLimits(line.read::<SetLimits>()?.events.into_vec()),
         "post_pending_chains" => ExecCommand::PostPendingChains(
             line.read::<EndChains>()?.ends(TransferFlags::POST_PENDING_TRANSFER),
@@ -189,6 +214,11 @@ pub fn parse_command(json: &Json) -> Result<ExecCommand, FieldError> {
             None => ExecCommand::Report(Report::read(op, line).ok_or_else(unknown_op)??),
         },
     })
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct LookupPayments {
+    ids: Batch<Id, LOOKUP_PAYMENTS_MAX>,
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -258,6 +288,10 @@ pub fn request_schemas() -> Schemas {
             ("AddAccountRequest", AddAccount::schema(generator)),
             ("CreateAccountsRequest", CreateAccounts::schema(generator)),
             ("CreateTransfersRequest", CreateTransfers::schema(generator)),
+            ("CreatePaymentRequest", CreatePayment::schema(generator)),
+            ("CapturePaymentRequest", PartOfPayment::schema(generator)),
+            ("VoidPaymentRequest", VoidPayment::schema(generator)),
+            ("RefundPaymentRequest", PartOfPayment::schema(generator)),
             ("SetLimitsRequest", SetLimits::schema(generator)),
             ("PostPendingChainsRequest", EndChains::schema(generator)),
             ("VoidPendingChainsRequest", EndChains::schema(generator)),
@@ -302,10 +336,15 @@ mod tests {
                 "create_accounts" | "post_pending_chains" | "void_pending_chains" => {
                     format!("{{\"op\":\"{op}\",\"events\":[{{}}]}}")
                 }
+                "create_payment" => format!("{{\"op\":\"{op}\",\"id\":1,\"legs\":[]}}"),
+                "capture_payment" | "void_payment" | "refund_payment" => {
+                    format!("{{\"op\":\"{op}\",\"id\":2,\"payment_id\":1}}")
+                }
                 "put_product" => format!("{{\"op\":\"{op}\"}}"),
                 "put_deposit_product" => format!("{{\"op\":\"{op}\",\"ledger\":156,\"annual_rate\":1}}"),
                 "day_end" => format!("{{\"op\":\"{op}\",\"through\":\"2026-03-31\"}}"),
-                "lookup_accounts" | "lookup_transfers" | "lookup_positions" | "lookup_products" => {
+                "lookup_accounts" | "lookup_transfers" | "lookup_positions" | "lookup_products"
+                | "lookup_payments" => {
                     format!("{{\"op\":\"{op}\",\"ids\":[1,\"0x2\"]}}")
                 }
                 "tick" => format!("{{\"op\":\"{op}\",\"nanoseconds\":\"5\"}}"),

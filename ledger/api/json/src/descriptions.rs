@@ -6,7 +6,7 @@ use fen_book::{AccountId, Transfer, TransferId, first_difference};
 use fen_ledger::lookup::customer_of;
 
 /// The maximum length of a description.
-const DESCRIPTION_BYTES_MAX: usize = 2_000;
+pub(crate) const DESCRIPTION_BYTES_MAX: usize = 2_000;
 /// The limits of a request with descriptions. They let its transfers and texts share one log entry.
 const DESCRIBED_EVENTS_MAX: usize = 1_000;
 const REQUEST_TEXT_BYTES_MAX: usize = 256 << 10;

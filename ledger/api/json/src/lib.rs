@@ -36,6 +36,7 @@ pub mod loan_reply;
 pub mod loans;
 pub mod microfinance;
 mod parse;
+pub mod payments;
 pub mod product_reply;
 pub mod product_values;
 pub mod products;

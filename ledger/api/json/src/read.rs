@@ -283,6 +283,15 @@ impl<'de> de::Deserializer<'de> for Reader<'_> {
         visitor.visit_seq(Elements { elements, units: self.units })
     }
 
+    fn deserialize_map<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, FieldError> {
+        let Json::Object(fields) = self.json else { return Err(self.wrong_type(&"an object")) };
+        let mut names = std::collections::BTreeSet::new();
+        if let Some((name, _)) = fields.iter().find(|(name, _)| !names.insert(name)) {
+            return Err(FieldError::new(name, "is given twice"));
+        }
+        visitor.visit_map(Members { fields, units: self.units, place: Place::Elsewhere })
+    }
+
     fn deserialize_struct<V: Visitor<'de>>(
         self,
         _name: &str,
@@ -329,7 +338,7 @@ impl<'de> de::Deserializer<'de> for Reader<'_> {
     }
 
     serde::forward_to_deserialize_any! {
-        i8 i16 i32 i64 f32 f64 char bytes byte_buf unit unit_struct newtype_struct tuple tuple_struct map identifier
+        i8 i16 i32 i64 f32 f64 char bytes byte_buf unit unit_struct newtype_struct tuple tuple_struct identifier
     }
 }
 

@@ -174,6 +174,7 @@ impl_json_response! {
     TimestampedStatus<LoanStatus> => outcomes::LoanOutcome,
     TimestampedStatus<AgreementStatus> => outcomes::AgreementOutcome,
     DayEndReply => outcomes::DayEndOutcome,
+    fen_ledger::payment::PaymentOutcome => crate::payments::PaymentResult,
 }
 
 /// Serializes plain data as JSON.

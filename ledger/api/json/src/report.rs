@@ -57,6 +57,8 @@ pub fn response_schemas() -> Schemas {
         SchemaGenerator::subschema_for::<outcomes::LoanOutcome>,
         SchemaGenerator::subschema_for::<outcomes::AgreementOutcome>,
         SchemaGenerator::subschema_for::<outcomes::DayEndOutcome>,
+        SchemaGenerator::subschema_for::<crate::payments::PaymentResult>,
+        SchemaGenerator::subschema_for::<crate::payments::PaymentPage>,
     ];
     describe_responses(Report::REST_ROUTES.iter().map(|report| report.describe_result).chain(others))
 }

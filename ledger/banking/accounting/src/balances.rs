@@ -9,10 +9,11 @@ use crate::internal;
 use crate::sum::DebitsAndCredits;
 use fen_book::loan::codes::CONTROL_CODE;
 use fen_book::loan::control::Role;
+use fen_book::mark::{PAYMENTS_ACCOUNT_CODE, is_head};
 use fen_book::{Account, AccountId, Balances, BusinessDate, Code, LedgerCode, Transfer, TransferFlags};
 use fen_connection::Connection;
 use fen_ledger::search::{Bounds, SEARCH_LIMIT_MAX};
-use fen_ledger::{AccountSearch, Direction, Period, StatementQuery, TransferSearch};
+use fen_ledger::{AccountSearch, Direction, Period, StatementQuery, Total, TransferSearch};
 use fen_terms::Day;
 use std::collections::BTreeMap;
 
@@ -104,6 +105,10 @@ pub fn balances_by_mapping_key(
 ) -> Result<Vec<MappingKeyBalance>, AccountingError> {
     let mut all = Vec::new();
     for line in books.trial_balance(as_of)? {
+        // Nothing is ever posted to a payments account, so a chart need not map it.
+        if line.code == PAYMENTS_ACCOUNT_CODE && [line.debits, line.credits] == [Total::default(); 2] {
+            continue;
+        }
         let role = ChartMappingKey::control_role_for_code(line.code).filter(|_| line.role.is_some());
         if role.is_none_or(|role| !splits(role)) && line.code != internal::YEAR_END_CLOSING_CODE {
             let mapping_key = role.map_or(ChartMappingKey::AccountCode(line.code), |role| {
@@ -245,7 +250,7 @@ pub(crate) fn add_to_account_totals(totals: &mut BTreeMap<AccountId, DebitsAndCr
 pub(crate) fn changes_posted_balances(transfer: &Transfer) -> bool {
     let non_posting =
         TransferFlags::PENDING.with(TransferFlags::VOID_PENDING_TRANSFER).with(TransferFlags::EXPIRY);
-    !transfer.flags.intersects(non_posting)
+    !transfer.flags.intersects(non_posting) && !is_head(transfer)
 }
 
 #[cfg(test)]

@@ -251,6 +251,7 @@ impl DocumentSource<'_> {
                 Some(term(name))
             }
             EntryKind::Reversal => Some(term("reversed")),
+            EntryKind::Refund => Some(term("refund")),
             EntryKind::Payment | EntryKind::Receivable(_) => None,
         }
     }

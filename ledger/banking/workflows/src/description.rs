@@ -16,12 +16,13 @@ pub fn displayed_descriptions(
     file: Option<&dyn CustomerFile>,
     transfers: &[Transfer],
 ) -> Vec<Option<String>> {
-    let ids = transfers.iter().flat_map(|one| [one.id, one.pending_id]).filter(|id| !id.is_zero());
+    let origin = |one: &Transfer| fen_book::mark::payment_id_of(one).unwrap_or(one.pending_id);
+    let ids = transfers.iter().flat_map(|one| [one.id, origin(one)]).filter(|id| !id.is_zero());
     let ids: Vec<u128> = ids.map(TransferId::get).collect();
     let mut texts = file.and_then(|file| file.lookup_descriptions(&ids).ok()).unwrap_or_default().into_iter();
     let mut next_text = |id: TransferId| if id.is_zero() { None } else { texts.next().flatten() };
     // Not `or_else`: both texts must be consumed, or later transfers would get the wrong ones.
-    transfers.iter().map(|one| next_text(one.id).or(next_text(one.pending_id))).collect()
+    transfers.iter().map(|one| next_text(one.id).or(next_text(origin(one)))).collect()
 }
 
 /// Creates transfers, and stores the descriptions of those that are created. After a crash between the two steps, a retry

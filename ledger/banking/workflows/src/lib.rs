@@ -7,6 +7,7 @@
 //! | [`input`] | converting and validating a user's input for a command |
 //! | [`order`] | sending a single command, and its outcome |
 //! | [`payment`] | commands for payments and for creating, posting and voiding reservations |
+//! | [`payment_texts`] | payments with legs, together with their reference, description and metadata |
 //! | [`reversal`] | finding the transfer to reverse, and whether a payment was reversed |
 //! | [`repayment`] | loan repayments |
 //! | [`collections`] | work lists, promises to pay, reminders and portfolio reports |
@@ -53,6 +54,7 @@ pub mod loan;
 pub mod loan_history;
 pub mod order;
 pub mod payment;
+pub mod payment_texts;
 pub mod period;
 pub mod portfolio;
 pub mod receivable;

@@ -248,6 +248,11 @@ fn try_reverse_payment(
 /// generated transfer results from terms or from a day-end, and the next day-end builds on it. The upper half
 /// of its id is all ones.
 fn irreversible_reason(payment: &Transfer) -> Option<&'static str> {
+    if fen_book::mark::Mark::of(payment).is_some() {
+        return Some(
+            "this transfer belongs to a payment with legs: use `fen payment refund` or `fen payment void`",
+        );
+    }
     if payment.flags.intersects(TransferFlags::PENDING.with(TransferFlags::VOID_PENDING_TRANSFER)) {
         return Some("this transfer only reserved or released funds: there is no payment to reverse");
     }

@@ -101,7 +101,7 @@ pub use journal::{movement, tail};
 pub use loan::bank_days::BankDays;
 pub use packed::SpillStorage;
 pub use payment::plan::first_difference;
-pub use payment::{ChainEnd, clearing, pendings, reversal, side};
+pub use payment::{ChainEnd, clearing, mark, pendings, reversal, side};
 pub use prefetch::Prefetch;
 pub use preview::Preview;
 pub use quantity::{

@@ -84,6 +84,13 @@ Accounts and transfers:
   lookup_positions: ids. Account, limit and open pending transfers, all at one point in time
   tick: nanoseconds. Advances the clock; only in memory
 
+Payments with legs:
+  create_payment: id, legs [{debit_account_id, credit_account_id, amount or share}], amount (the total, for shares), capture (false only reserves),
+    timeout, reference, description, metadata, ledger, code
+  capture_payment, refund_payment: id, payment_id, amount or leg_amounts. Without either, all that is left
+  void_payment: id, payment_id
+  lookup_payments: ids, at most 100
+
 Loans (fields in the line, or several events in "events"; optional fields are in parentheses):
   put_product: id, ledger, terms as in `fen schedule`, allocation {order, direction}, in_advance, prepayment,
     interest_on, settlement_day_bears_interest, penalty_multiple, amount_min, amount_max, periods_min, periods_max,

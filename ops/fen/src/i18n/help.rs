@@ -14,7 +14,7 @@ use std::sync::atomic::Ordering;
 
 /// The commands used by bank staff, which are translated. All others stay in English, because their output is
 /// mostly read by programs.
-pub(super) const STAFF_COMMANDS: [&str; 31] = [
+pub(super) const STAFF_COMMANDS: [&str; 32] = [
     "account",
     "approve",
     "batch",
@@ -30,6 +30,7 @@ pub(super) const STAFF_COMMANDS: [&str; 31] = [
     "interest",
     "loan",
     "pay",
+    "payment",
     "portfolio",
     "post",
     "product",

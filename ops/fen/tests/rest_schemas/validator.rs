@@ -93,6 +93,7 @@ impl ApiDescription {
             return values.last().unwrap().clone();
         }
         match (schema["type"].as_str().unwrap(), schema["format"].as_str()) {
+            ("object", _) if schema.get("properties").is_none() => json!({}),
             ("object", _) => {
                 let required =
                     schema["required"].as_array().unwrap().iter().map(|name| name.as_str().unwrap());

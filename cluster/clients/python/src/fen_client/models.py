@@ -572,6 +572,7 @@ class EarlyWithdrawalMethod(OpenEnum):
 class EntryKind(OpenEnum):
     PAYMENT = "payment"
     REVERSAL = "reversal"
+    REFUND = "refund"
     LOAN = "loan"
     AUTOMATIC = "automatic"
     RECEIVABLE = "receivable"
@@ -903,6 +904,121 @@ class PaymentFileState(OpenEnum):
     CANCELLED = "cancelled"
     POSTS = "posts"
     VOIDS = "voids"
+
+
+class PaymentState(OpenEnum):
+    PENDING = "pending"
+    PARTLY_CAPTURED = "partly_captured"
+    POSTED = "posted"
+    VOIDED = "voided"
+    EXPIRED = "expired"
+    REFUNDED = "refunded"
+
+
+class PaymentStatus(OpenEnum):
+    LINKED_EVENT_FAILED = "linked_event_failed"
+    LINKED_EVENT_CHAIN_OPEN = "linked_event_chain_open"
+    LINKED_EVENTS_CROSS_SHARDS = "linked_events_cross_shards"
+    IMPORTED_EVENT_CROSSES_SHARDS = "imported_event_crosses_shards"
+    IMPORTED_EVENT_EXPECTED = "imported_event_expected"
+    IMPORTED_EVENT_NOT_EXPECTED = "imported_event_not_expected"
+    TIMESTAMP_MUST_BE_ZERO = "timestamp_must_be_zero"
+    IMPORTED_EVENT_TIMESTAMP_OUT_OF_RANGE = "imported_event_timestamp_out_of_range"
+    IMPORTED_EVENT_TIMESTAMP_MUST_NOT_ADVANCE = "imported_event_timestamp_must_not_advance"
+    RESERVED_FLAG = "reserved_flag"
+    ID_MUST_NOT_BE_ZERO = "id_must_not_be_zero"
+    ID_MUST_NOT_BE_INT_MAX = "id_must_not_be_int_max"
+    ID_MUST_NOT_BE_THE_BANKS_OWN = "id_must_not_be_the_banks_own"
+    EXISTS_WITH_DIFFERENT_FLAGS = "exists_with_different_flags"
+    EXISTS_WITH_DIFFERENT_PENDING_ID = "exists_with_different_pending_id"
+    EXISTS_WITH_DIFFERENT_TIMEOUT = "exists_with_different_timeout"
+    EXISTS_WITH_DIFFERENT_DEBIT_ACCOUNT_ID = "exists_with_different_debit_account_id"
+    EXISTS_WITH_DIFFERENT_CREDIT_ACCOUNT_ID = "exists_with_different_credit_account_id"
+    EXISTS_WITH_DIFFERENT_AMOUNT = "exists_with_different_amount"
+    EXISTS_WITH_DIFFERENT_USER_DATA_128 = "exists_with_different_user_data_128"
+    EXISTS_WITH_DIFFERENT_USER_DATA_64 = "exists_with_different_user_data_64"
+    EXISTS_WITH_DIFFERENT_USER_DATA_32 = "exists_with_different_user_data_32"
+    EXISTS_WITH_DIFFERENT_LEDGER = "exists_with_different_ledger"
+    EXISTS_WITH_DIFFERENT_CODE = "exists_with_different_code"
+    EXISTS = "exists"
+    ID_USED_BY_ANOTHER_PAYER = "id_used_by_another_payer"
+    ID_ALREADY_FAILED = "id_already_failed"
+    FLAGS_ARE_MUTUALLY_EXCLUSIVE = "flags_are_mutually_exclusive"
+    DEBIT_ACCOUNT_ID_MUST_NOT_BE_ZERO = "debit_account_id_must_not_be_zero"
+    DEBIT_ACCOUNT_ID_MUST_NOT_BE_INT_MAX = "debit_account_id_must_not_be_int_max"
+    CREDIT_ACCOUNT_ID_MUST_NOT_BE_ZERO = "credit_account_id_must_not_be_zero"
+    CREDIT_ACCOUNT_ID_MUST_NOT_BE_INT_MAX = "credit_account_id_must_not_be_int_max"
+    ACCOUNTS_MUST_BE_DIFFERENT = "accounts_must_be_different"
+    PENDING_ID_MUST_BE_ZERO = "pending_id_must_be_zero"
+    PENDING_ID_MUST_NOT_BE_ZERO = "pending_id_must_not_be_zero"
+    PENDING_ID_MUST_NOT_BE_INT_MAX = "pending_id_must_not_be_int_max"
+    PENDING_ID_MUST_BE_DIFFERENT = "pending_id_must_be_different"
+    TIMEOUT_RESERVED_FOR_PENDING_TRANSFER = "timeout_reserved_for_pending_transfer"
+    CLOSING_TRANSFER_MUST_BE_PENDING = "closing_transfer_must_be_pending"
+    LEDGER_MUST_NOT_BE_ZERO = "ledger_must_not_be_zero"
+    CODE_MUST_NOT_BE_ZERO = "code_must_not_be_zero"
+    DEBIT_ACCOUNT_NOT_FOUND = "debit_account_not_found"
+    CREDIT_ACCOUNT_NOT_FOUND = "credit_account_not_found"
+    ACCOUNTS_MUST_HAVE_THE_SAME_LEDGER = "accounts_must_have_the_same_ledger"
+    TRANSFER_MUST_HAVE_THE_SAME_LEDGER_AS_ACCOUNTS = "transfer_must_have_the_same_ledger_as_accounts"
+    DEBIT_ACCOUNT_IS_A_CONTROL_ACCOUNT = "debit_account_is_a_control_account"
+    CREDIT_ACCOUNT_IS_A_CONTROL_ACCOUNT = "credit_account_is_a_control_account"
+    PENDING_TRANSFER_NOT_FOUND = "pending_transfer_not_found"
+    PENDING_TRANSFER_NOT_PENDING = "pending_transfer_not_pending"
+    PENDING_TRANSFER_HAS_DIFFERENT_DEBIT_ACCOUNT_ID = "pending_transfer_has_different_debit_account_id"
+    PENDING_TRANSFER_HAS_DIFFERENT_CREDIT_ACCOUNT_ID = "pending_transfer_has_different_credit_account_id"
+    PENDING_TRANSFER_HAS_DIFFERENT_LEDGER = "pending_transfer_has_different_ledger"
+    PENDING_TRANSFER_HAS_DIFFERENT_CODE = "pending_transfer_has_different_code"
+    EXCEEDS_PENDING_TRANSFER_AMOUNT = "exceeds_pending_transfer_amount"
+    PENDING_TRANSFER_HAS_DIFFERENT_AMOUNT = "pending_transfer_has_different_amount"
+    PENDING_TRANSFER_ALREADY_POSTED = "pending_transfer_already_posted"
+    PENDING_TRANSFER_ALREADY_VOIDED = "pending_transfer_already_voided"
+    PENDING_TRANSFER_EXPIRED = "pending_transfer_expired"
+    IMPORTED_EVENT_TIMESTAMP_MUST_NOT_REGRESS = "imported_event_timestamp_must_not_regress"
+    IMPORTED_EVENT_TIMESTAMP_MUST_POSTDATE_DEBIT_ACCOUNT = "imported_event_timestamp_must_postdate_debit_account"
+    IMPORTED_EVENT_TIMESTAMP_MUST_POSTDATE_CREDIT_ACCOUNT = "imported_event_timestamp_must_postdate_credit_account"
+    IMPORTED_EVENT_TIMEOUT_MUST_BE_ZERO = "imported_event_timeout_must_be_zero"
+    DEBIT_ACCOUNT_ALREADY_CLOSED = "debit_account_already_closed"
+    CREDIT_ACCOUNT_ALREADY_CLOSED = "credit_account_already_closed"
+    OVERFLOWS_DEBITS_PENDING = "overflows_debits_pending"
+    OVERFLOWS_CREDITS_PENDING = "overflows_credits_pending"
+    OVERFLOWS_DEBITS_POSTED = "overflows_debits_posted"
+    OVERFLOWS_CREDITS_POSTED = "overflows_credits_posted"
+    OVERFLOWS_DEBITS = "overflows_debits"
+    OVERFLOWS_CREDITS = "overflows_credits"
+    OVERFLOWS_TIMEOUT = "overflows_timeout"
+    EXCEEDS_CREDITS = "exceeds_credits"
+    EXCEEDS_DEBITS = "exceeds_debits"
+    DEBIT_ACCOUNT_IS_DORMANT = "debit_account_is_dormant"
+    CUSTOMER_MAY_NOT_PAY = "customer_may_not_pay"
+    EXCEEDS_CUSTOMER_DAY_MAX = "exceeds_customer_day_max"
+    EXCEEDS_CUSTOMER_YEAR_MAX = "exceeds_customer_year_max"
+    EXCEEDS_CUSTOMER_OWED_MAX = "exceeds_customer_owed_max"
+    CUSTOMER_IS_CLOSED = "customer_is_closed"
+    EXCEEDS_CUSTOMER_BALANCE_MAX = "exceeds_customer_balance_max"
+    EXCEEDS_HOLDS = "exceeds_holds"
+    PAYEE_NOT_ALLOWED = "payee_not_allowed"
+    OUTSIDE_DATES_OF_RULE = "outside_dates_of_rule"
+    EXCEEDS_PAYMENT_MAX = "exceeds_payment_max"
+    EXCEEDS_DAY_MAX = "exceeds_day_max"
+    EXCEEDS_TOTAL_MAX = "exceeds_total_max"
+    EXCEEDS_PAYMENTS_MAX = "exceeds_payments_max"
+    PERIOD_IS_CLOSED = "period_is_closed"
+    TAKES_BACK_A_PART = "takes_back_a_part"
+    TAKES_BACK_NOTHING = "takes_back_nothing"
+    TAKES_BACK_THE_BANKS_OWN = "takes_back_the_banks_own"
+    CREATED = "created"
+    LEG_COUNT_OUT_OF_RANGE = "leg_count_out_of_range"
+    AMOUNT_MUST_NOT_BE_ZERO = "amount_must_not_be_zero"
+    RESERVATION_NEEDS_ONE_PAYER = "reservation_needs_one_payer"
+    EXISTS_WITH_DIFFERENT_REQUEST = "exists_with_different_request"
+    PAYMENT_NOT_FOUND = "payment_not_found"
+    AMOUNTS_DO_NOT_MATCH_LEGS = "amounts_do_not_match_legs"
+    PAYMENT_NOT_PENDING = "payment_not_pending"
+    PAYMENT_EXPIRED = "payment_expired"
+    EXCEEDS_RESERVED_AMOUNT = "exceeds_reserved_amount"
+    EXCEEDS_REFUNDABLE_AMOUNT = "exceeds_refundable_amount"
+    TOO_MANY_STEPS = "too_many_steps"
 
 
 class PeriodUnit(OpenEnum):
@@ -1462,6 +1578,17 @@ class CallGuaranteeRequest:
 
 
 @dataclass(kw_only=True)
+class CapturePaymentRequest:
+    """A capture or a refund. Without an amount, it takes all that is left."""
+    id: Id
+    """The idempotency key."""
+    amount: Amount | None = None
+    """A total, which is divided among the legs in proportion to what each has left."""
+    leg_amounts: list[Amount] | None = None
+    """Instead of a total: an amount for each of the payment's legs."""
+
+
+@dataclass(kw_only=True)
 class ChainEnd:
     """The resolution of a chain of pending transfers."""
     id: Id
@@ -1698,6 +1825,31 @@ class CreateCustomerRequest:
     """The currency, as an ISO 4217 numeric code."""
     code: int | None = None
     """The bank's code for the kind of account; defaults to 1."""
+
+
+@dataclass(kw_only=True)
+class CreatePaymentRequest:
+    """A payment with one or more legs, which are posted all or none."""
+    id: Id
+    """The idempotency key, and the payment's id."""
+    legs: list[NewLeg]
+    """Who pays whom, in one currency."""
+    amount: Amount | None = None
+    """The total, which is required if a leg has a share."""
+    capture: bool | None = None
+    """With false, the amount is only reserved until it is captured or voided; defaults to true."""
+    code: int | None = None
+    """The bank's code for the kind of payment; defaults to 1."""
+    description: str | None = None
+    """What the payment is for. The statements of all parties show it."""
+    ledger: int | None = None
+    """The currency; defaults to that of the first payer's account, which then has to be read."""
+    metadata: dict[str, str] | None = None
+    """The application's own texts by name."""
+    reference: str | None = None
+    """The application's own text, such as an order number, by which the payment can be found."""
+    timeout: int | None = None
+    """The seconds after which a reserved payment expires; by default it never does."""
 
 
 @dataclass(kw_only=True)
@@ -2060,6 +2212,15 @@ class FinancialStatementSection:
 class FinancialStatements:
     """One statement for each currency."""
     statements: list[FinancialStatement]
+
+
+@dataclass(kw_only=True)
+class FindPaymentsRequest:
+    """The arguments of `findPayments`."""
+    reference: str
+    """The reference, exactly as it was given."""
+    after: str | None = None
+    """The `next` cursor of the previous page."""
 
 
 @dataclass(kw_only=True)
@@ -2989,6 +3150,16 @@ class MonthReport:
 
 
 @dataclass(kw_only=True)
+class NewLeg:
+    """What one account pays to another: an amount or a share."""
+    debit_account_id: Id
+    credit_account_id: Id
+    amount: Amount | None = None
+    share: Decimal | None = None
+    """A percentage of what the legs with an amount leave of the total. The shares add up to 100."""
+
+
+@dataclass(kw_only=True)
 class OpenDepositRequest:
     """The fields of `open_deposit`. `effective_on` is the business date, or sets the first one if the bank has none yet."""
     account_id: Id
@@ -3096,6 +3267,34 @@ class PassReceivableRequest:
 
 
 @dataclass(kw_only=True)
+class Payment:
+    """A payment and all that has happened to it. Its texts are empty if they were erased or the caller may not read them."""
+    id: Id
+    state: PaymentState
+    timestamp: UInt64
+    """Nanoseconds since 1970."""
+    ledger: int
+    code: int
+    amount: Amount
+    """The sum of the legs."""
+    reserved: Amount
+    """What can still be captured."""
+    captured: Amount
+    """What was paid or captured."""
+    refunded: Amount
+    capture: bool
+    """Whether it was paid at once."""
+    expires_at: UInt64 | None
+    """When its reservation ends, in nanoseconds since 1970."""
+    reference: str
+    description: str
+    metadata: dict[str, str]
+    legs: list[PaymentLeg]
+    captures: list[PaymentPart]
+    refunds: list[PaymentPart]
+
+
+@dataclass(kw_only=True)
 class PaymentDescription:
     """The description of a payment."""
     text: str
@@ -3132,6 +3331,35 @@ class PaymentFileList:
 
 
 @dataclass(kw_only=True)
+class PaymentLeg:
+    """A leg of a payment."""
+    debit_account_id: Id
+    credit_account_id: Id
+    amount: Amount
+    captured: Amount
+    """What was paid or captured."""
+    refunded: Amount
+
+
+@dataclass(kw_only=True)
+class PaymentPage:
+    """The payments with a reference, oldest first."""
+    payments: list[Payment]
+    next: str | None
+    """The cursor of the next page."""
+
+
+@dataclass(kw_only=True)
+class PaymentPart:
+    """A capture or a refund."""
+    id: Id
+    timestamp: UInt64
+    """Nanoseconds since 1970."""
+    amount: Amount
+    leg_amounts: list[Amount]
+
+
+@dataclass(kw_only=True)
 class PaymentPromise:
     """A borrower's promise to pay."""
     id: Id
@@ -3143,6 +3371,16 @@ class PaymentPromise:
     """The amount paid since the promise, while it was open."""
     state: str
     """open, kept, broken or replaced."""
+
+
+@dataclass(kw_only=True)
+class PaymentResult:
+    """The result of creating, capturing, voiding or refunding a payment."""
+    timestamp: UInt64
+    """Nanoseconds since 1970."""
+    status: PaymentStatus
+    leg: int | None
+    """The index of the leg that was rejected."""
 
 
 @dataclass(kw_only=True)
@@ -3651,6 +3889,17 @@ class RecoverRequest:
     """The paying account; defaults to the borrower's."""
     effective_on: datetime.date | None = None
     """Defaults to the business date."""
+
+
+@dataclass(kw_only=True)
+class RefundPaymentRequest:
+    """A capture or a refund. Without an amount, it takes all that is left."""
+    id: Id
+    """The idempotency key."""
+    amount: Amount | None = None
+    """A total, which is divided among the legs in proportion to what each has left."""
+    leg_amounts: list[Amount] | None = None
+    """Instead of a total: an amount for each of the payment's legs."""
 
 
 @dataclass(kw_only=True)
@@ -4423,6 +4672,13 @@ class VintagePoint:
     """PAR 30 plus write-offs, as a share of the total disbursed."""
     bad_90_percent: Decimal | None
     """PAR 90 plus write-offs, as a share of the total disbursed."""
+
+
+@dataclass(kw_only=True)
+class VoidPaymentRequest:
+    """The void of all that a payment still reserves."""
+    id: Id
+    """The idempotency key."""
 
 
 @dataclass(kw_only=True)

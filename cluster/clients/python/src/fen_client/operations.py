@@ -2367,6 +2367,164 @@ class Operations(ABC):
         )
         return self._write(invocation, models.PaymentFile)
 
+    def capture_payment(
+        self,
+        payment_id: Id,
+        *,
+        id: Id,
+        amount: Amount | None = None,
+        leg_amounts: list[Amount] | None = None,
+        reason: str | None = None,
+    ) -> WriteResult[models.PaymentResult]:
+        """Pays all or a part of what a payment reserves; the rest stays reserved.
+
+        id: The idempotency key.
+        amount: A total, which is divided among the legs in proportion to what each has left.
+        leg_amounts: Instead of a total: an amount for each of the payment's legs.
+        """
+        invocation = Invocation(
+            Route("POST", "/v1/payments/{}/captures", "first", ("status",), ("created", "exists",)),
+            arguments=(payment_id,),
+            request=models.CapturePaymentRequest(
+                id=id, amount=amount, leg_amounts=leg_amounts
+            ),
+            reason=reason,
+        )
+        return self._write(invocation, models.PaymentResult)
+
+    def create_payment(
+        self,
+        *,
+        id: Id,
+        legs: list[models.NewLeg],
+        amount: Amount | None = None,
+        capture: bool | None = None,
+        code: int | None = None,
+        description: str | None = None,
+        ledger: int | None = None,
+        metadata: dict[str, str] | None = None,
+        reference: str | None = None,
+        timeout: int | None = None,
+        reason: str | None = None,
+    ) -> WriteResult[models.PaymentResult]:
+        """Pays or reserves one or more legs, all or none.
+
+        id: The idempotency key, and the payment's id.
+        legs: Who pays whom, in one currency.
+        amount: The total, which is required if a leg has a share.
+        capture: With false, the amount is only reserved until it is captured or voided; defaults to true.
+        code: The bank's code for the kind of payment; defaults to 1.
+        description: What the payment is for. The statements of all parties show it.
+        ledger: The currency; defaults to that of the first payer's account, which then has to be read.
+        metadata: The application's own texts by name.
+        reference: The application's own text, such as an order number, by which the payment can be found.
+        timeout: The seconds after which a reserved payment expires; by default it never does.
+        """
+        invocation = Invocation(
+            Route("POST", "/v1/payments", "first", ("status",), ("created", "exists",)),
+            request=models.CreatePaymentRequest(
+                id=id, legs=legs, amount=amount, capture=capture, code=code, description=description, ledger=ledger,
+                metadata=metadata, reference=reference, timeout=timeout
+            ),
+            reason=reason,
+        )
+        return self._write(invocation, models.PaymentResult)
+
+    def find_payments(
+        self,
+        *,
+        reference: str,
+        after: str | None = None,
+    ) -> models.PaymentPage:
+        """Finds the payments with a reference.
+
+        reference: The reference, exactly as it was given.
+        after: The `next` cursor of the previous page.
+        """
+        invocation = Invocation(
+            Route("GET", "/v1/payments", "body"),
+            request=models.FindPaymentsRequest(
+                reference=reference, after=after
+            ),
+        )
+        return self._read(invocation, models.PaymentPage)
+
+    def iter_payments(
+        self,
+        *,
+        reference: str,
+        after: str | None = None,
+    ) -> Iterator[models.Payment]:
+        """Iterates over the payments of all pages, with one request per page. Finds the payments with a reference.
+
+        reference: The reference, exactly as it was given.
+        after: The `next` cursor of the previous page.
+        """
+        invocation = Invocation(
+            Route("GET", "/v1/payments", "body"),
+            request=models.FindPaymentsRequest(
+                reference=reference, after=after
+            ),
+        )
+        return self._paged(invocation, models.PaymentPage, "payments")
+
+    def lookup_payment(
+        self,
+        id: Id,
+    ) -> models.Payment:
+        """Returns a payment with its state, legs, captures and refunds."""
+        invocation = Invocation(
+            Route("GET", "/v1/payments/{}", "body"),
+            arguments=(id,),
+        )
+        return self._read(invocation, models.Payment)
+
+    def refund_payment(
+        self,
+        payment_id: Id,
+        *,
+        id: Id,
+        amount: Amount | None = None,
+        leg_amounts: list[Amount] | None = None,
+        reason: str | None = None,
+    ) -> WriteResult[models.PaymentResult]:
+        """Returns all or a part of what was paid.
+
+        id: The idempotency key.
+        amount: A total, which is divided among the legs in proportion to what each has left.
+        leg_amounts: Instead of a total: an amount for each of the payment's legs.
+        """
+        invocation = Invocation(
+            Route("POST", "/v1/payments/{}/refunds", "first", ("status",), ("created", "exists",)),
+            arguments=(payment_id,),
+            request=models.RefundPaymentRequest(
+                id=id, amount=amount, leg_amounts=leg_amounts
+            ),
+            reason=reason,
+        )
+        return self._write(invocation, models.PaymentResult)
+
+    def void_payment(
+        self,
+        payment_id: Id,
+        *,
+        id: Id,
+        reason: str | None = None,
+    ) -> WriteResult[models.PaymentResult]:
+        """Releases all that a payment still reserves.
+
+        id: The idempotency key.
+        """
+        invocation = Invocation(
+            Route("POST", "/v1/payments/{}/void", "first", ("status",), ("created", "exists",)),
+            arguments=(payment_id,),
+            request=models.VoidPaymentRequest(
+                id=id
+            ),
+            reason=reason,
+        )
+        return self._write(invocation, models.PaymentResult)
+
     def close_period(
         self,
         *,

@@ -4,6 +4,7 @@ use super::malformed_reply;
 use crate::{CallContext, ExecuteError, Gateway, malformed_response};
 use fen_api::statements::{decode_statement, encode_statement_request};
 use fen_base::clock::ProposalClock as _;
+use fen_book::mark::{Mark, Role};
 use fen_book::{AccountId, Timestamp, Transfer, TransferFlags, TransferId};
 use fen_customers::{CustomerReply, CustomerRequest, description_keys};
 use fen_json::report::StatementRow;
@@ -36,7 +37,16 @@ pub(super) async fn add_details(
         Ok(texts)
     };
     for (transfers, rows) in transfers.chunks(LINES_PER_REQUEST).zip(rows.chunks_mut(LINES_PER_REQUEST)) {
-        let ids = |one: &Transfer| [one.id, if one.pending_id.is_zero() { one.id } else { one.pending_id }];
+        let ids = |one: &Transfer| {
+            [
+                one.id,
+                fen_book::mark::payment_id_of(one).unwrap_or(if one.pending_id.is_zero() {
+                    one.id
+                } else {
+                    one.pending_id
+                }),
+            ]
+        };
         let keys = transfers.iter().flat_map(ids).flat_map(|id| description_keys(id.get())).collect();
         let customer = |row: &StatementRow| customer_of(AccountId::new(row.counterparty_account_id.0));
         let customers: Vec<u64> = rows.iter().map(|row| customer(row).unwrap_or(u64::MAX)).collect();
@@ -75,7 +85,8 @@ async fn reservation_states(
         let Some((page, next)) = page.filter(|(page, _)| page.faults.is_empty()) else { break };
         for end in page.lines.iter().map(|line| &line.transfer) {
             if open.remove(&end.pending_id).is_some() {
-                let is_post = end.flags.contains(TransferFlags::POST_PENDING_TRANSFER);
+                let is_post = end.flags.contains(TransferFlags::POST_PENDING_TRANSFER)
+                    || Mark::of(end).is_some_and(|mark| mark.role == Role::Release);
                 states.insert(end.pending_id, if is_post { "captured" } else { "voided" });
             }
         }

@@ -1663,6 +1663,74 @@ help-fen-pay = 从一个账户付款到另一个账户
     .arg-endpoint = { -account-endpoint }
     .arg-certificates = { -account-certificates }
 
+help-fen-payment = 一次付给多个账户，并对这类付款扣款、撤销或退款
+    .after-help =
+        示例：
+          fen payment create --leg 1001:1002:27.00 --leg 1001:9:3.00 --id 500 --data ./books
+          fen payment refund 500 10.00 --data ./books
+
+        退出码：0 已完成，1 被拒绝。
+
+help-fen-payment-create = 支付或预留全部分项；任一分项被拒绝则都不执行
+    .after-help =
+        示例：
+          fen payment create --amount 30.00 --leg 1001:1002:90% --leg 1001:9:10% --reserve --reference order-17 --data ./books
+    .arg-leg = 付款账户、收款账户，以及金额或比例，如 1001:1002:27.00 或 1001:9:10%。每个分项写一次
+    .arg-amount = 总额；扣除其他分项后按比例分配
+    .arg-reserve = 只预留金额
+    .arg-hours = 多少小时后自动释放 [默认：不自动释放]
+    .arg-reference = 自定的参考号，如订单号，可用于查找此付款
+    .arg-description = 付款用途
+    .arg-metadata = 自定的数据。每个名称写一次
+    .arg-id = 编号；有了它，重复执行只生效一次 [默认：新编号，执行后显示]
+    .arg-data = { -data }
+    .arg-endpoint = { -account-endpoint }
+    .arg-certificates = { -account-certificates }
+
+help-fen-payment-capture = 支付全部或部分预留金额；其余继续预留
+    .after-help =
+        示例：
+          fen payment capture 500 20.00 --data ./books
+    .arg-PAYMENT = 付款编号
+    .arg-id = 编号；有了它，重复执行只生效一次 [默认：新编号，执行后显示]
+    .arg-AMOUNT = 总额，按各分项的剩余金额比例分摊 [默认：全部剩余金额]
+    .arg-legs = 不填总额时：每个分项各自的金额
+    .arg-data = { -data }
+    .arg-endpoint = { -account-endpoint }
+    .arg-certificates = { -account-certificates }
+
+help-fen-payment-void = 释放尚在预留中的全部金额
+    .after-help =
+        示例：
+          fen payment void 500 --data ./books
+    .arg-PAYMENT = 付款编号
+    .arg-id = 编号；有了它，重复执行只生效一次 [默认：新编号，执行后显示]
+    .arg-data = { -data }
+    .arg-endpoint = { -account-endpoint }
+    .arg-certificates = { -account-certificates }
+
+help-fen-payment-refund = 退回全部或部分已付金额
+    .after-help =
+        示例：
+          fen payment refund 500 --legs 9.00,0 --data ./books
+    .arg-PAYMENT = 付款编号
+    .arg-id = 编号；有了它，重复执行只生效一次 [默认：新编号，执行后显示]
+    .arg-AMOUNT = 总额，按各分项的剩余金额比例分摊 [默认：全部剩余金额]
+    .arg-legs = 不填总额时：每个分项各自的金额
+    .arg-data = { -data }
+    .arg-endpoint = { -account-endpoint }
+    .arg-certificates = { -account-certificates }
+
+help-fen-payment-show = 显示一笔付款，或使用某参考号的所有付款
+    .after-help =
+        示例：
+          fen payment show --reference order-17 --data ./books
+    .arg-PAYMENT = 付款编号
+    .arg-reference = 参考号，须与填写时完全一致
+    .arg-data = { -data }
+    .arg-endpoint = { -account-endpoint }
+    .arg-certificates = { -account-certificates }
+
 help-fen-portfolio = 查看贷款组合：五级分类、阶段、账龄、不良率、拨备、按放款月分析和评分模型表现
     .after-help =
         示例：

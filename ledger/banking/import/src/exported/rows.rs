@@ -1,6 +1,7 @@
 //! Converts the rows of an export to the accounts and transfers that recreate them.
 
 use crate::error::{ImportError, InputError};
+use fen_book::mark::{Mark, imported_expiry_id};
 use fen_book::{
     Account, AccountFlags, AccountId, Amount, Code, LedgerCode, TimeoutSeconds, Timestamp, Transfer,
     TransferFlags, TransferId,
@@ -142,6 +143,9 @@ impl ExportedRows {
             timestamp: Timestamp::new(self.parse_number(record, "timestamp")?),
             ..Transfer::default()
         };
+        let is_payments_expiry = is_expiry && Mark::of(&transfer).is_some();
+        let id = if is_payments_expiry { imported_expiry_id(transfer.pending_id) } else { transfer.id };
+        let transfer = Transfer { id, ..transfer };
         let is_pending = flags.contains(TransferFlags::PENDING);
         let timeout = if is_pending { self.parse_number(record, "timeout")? } else { 0 };
         Ok(ExportedTransfer { line: record.line, transfer, timeout, is_expiry, is_automatic })

@@ -8,6 +8,7 @@ use super::takings::TakingsLoan;
 use super::terms::{LEDGER_POSTING_CODES, share_of_sale};
 use crate::ProductNumber;
 use crate::home::customer_id_of;
+use crate::payment::mark::{Mark, Role};
 use crate::payment::reversal::is_reversal;
 use crate::quantity::{Timestamp, TransferId};
 use crate::transfer::{Transfer, TransferFlags};
@@ -55,6 +56,7 @@ fn is_sale(record: &Transfer, is_cash: bool, loan: &TakingsLoan) -> bool {
         && !record.flags.contains(TransferFlags::IMPORTED)
         && customer_id_of(record.debit_account_id) != customer_id_of(record.credit_account_id)
         && !is_reversal(record)
+        && Mark::of(record).is_none_or(|mark| mark.role != Role::Refund)
 }
 
 impl TakingsLoan {

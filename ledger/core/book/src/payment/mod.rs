@@ -14,6 +14,7 @@ mod chain_ends;
 pub mod clearing;
 mod legacy;
 mod look_ahead;
+pub mod mark;
 pub mod pendings;
 pub(crate) mod plan;
 mod post;

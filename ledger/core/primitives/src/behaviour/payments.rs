@@ -77,6 +77,8 @@ rules! {
     records_loan_notices since V7;
     /// A client's payment to or from a control account cannot have the code of a loan event.
     reserves_loan_codes_on_control_accounts since V7;
+    /// Only the steps of a payment with legs use the payments account, end its reservations and return its money.
+    protects_payments_with_legs since V7;
 }
 
 rules! {

@@ -12,6 +12,7 @@ cli-statement-bank-loans = the bank's loans
 cli-statement-payment = payment
 cli-statement-reference-reference = , reference { $reference }
 cli-statement-receivable-receivable-event = receivable { $receivable } { $event }
+cli-statement-refunds-payment = refund of { $reference }
 cli-statement-reverses-reference = reverses { $reference }
 cli-statement-loan-loan-event-part = loan { $loan } { $event }{ $part }
 cli-statement-loans-event-part = loans' { $event }{ $part }

@@ -12,6 +12,7 @@ cli-statement-bank-loans = 本行贷款
 cli-statement-payment = 付款
 cli-statement-reference-reference = ，参考号 { $reference }
 cli-statement-receivable-receivable-event = 应收账款 { $receivable } { $event }
+cli-statement-refunds-payment = { $reference } 的退款
 cli-statement-reverses-reference = 冲正 { $reference }
 cli-statement-loan-loan-event-part = 贷款 { $loan } { $event }{ $part }
 cli-statement-loans-event-part = 贷款{ $event }{ $part }

@@ -4,7 +4,8 @@
 //! - A customer's state also applies to their accounts that are not linked to their record, because the user
 //!   who set the state may not be able to see them all.
 //! - A multi-transfer operation is reversed as a whole: a currency exchange by one linked chain that reverses
-//!   all of its legs, and a receivable sale by an operation that returns the part together with its price.
+//!   all of its legs, and a receivable sale by an operation that returns the part together with its price. A payment
+//!   with legs is refunded instead, so that its refunds never exceed it.
 //! - Transfers that the ledger posts itself follow from terms and cannot be reversed: a reversal would invalidate
 //!   the totals from which the next day-end continues.
 //! - From version 6, an attempt to reverse a payment is rejected unless all earlier attempts were rejected.
@@ -20,6 +21,7 @@ use crate::context::PaymentStep;
 use crate::customer::CustomerState;
 use crate::outcome::TIMESTAMPS_PER_TRANSFER_WITH_TAKINGS;
 use crate::payment::clearing::is_clearing;
+use crate::payment::mark::Mark;
 use crate::payment::reversal::reversed_payment_id;
 use crate::quantity::{AccountSlot, TransferId};
 use crate::receivables::tables::AssignmentKind;
@@ -194,7 +196,11 @@ impl PlanningView<'_> {
                     Some(PaymentStep::TakesBack(_))
                 );
         }
-        let paid = self.find_record(payment).filter(|paid| is_exchange_leg(paid));
+        let paid = self.find_record(payment);
+        if paid.and_then(Mark::of).is_some() && self.book.behaviour().protects_payments_with_legs() {
+            return true;
+        }
+        let paid = paid.filter(|paid| is_exchange_leg(paid));
         paid.is_some_and(|paid| !self.reverses_all_legs(paid.user_data_128, position_in_batch))
     }
 

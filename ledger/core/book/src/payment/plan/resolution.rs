@@ -3,6 +3,7 @@
 use super::{BalanceEffect, SpendingKind, TransferPlan, TransferRejection, TransferRequest};
 use crate::account::AccountFlags;
 use crate::payment::clearing::is_clearing;
+use crate::payment::mark;
 use crate::payment::pendings::Pending;
 use crate::payment::plan::{PendingState, PlanningView};
 use crate::quantity::{Amount, Timestamp};
@@ -24,6 +25,11 @@ impl PlanningView<'_> {
         };
         if !reserved.flags.contains(TransferFlags::PENDING) {
             return request.reject_with(Status::PendingTransferNotPending);
+        }
+        if self.is_payments_account(reserved.credit_account_id, reserved.ledger)
+            && !mark::is_release(request.transfer)
+        {
+            return request.reject_with(Status::CreditAccountIsAControlAccount);
         }
         if let Some(status) = first_mismatch_with_pending(request.transfer, reserved) {
             return request.reject_with(status);

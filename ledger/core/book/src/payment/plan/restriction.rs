@@ -67,7 +67,8 @@ impl PlanningView<'_> {
             return Some(Status::ExceedsHolds);
         }
         let rule = restrictions.rule.as_ref()?;
-        if !rule.allows_payee(payee, code) {
+        // A reserved payment's payees are checked when it is captured.
+        if !rule.allows_payee(payee, code) && !self.is_payments_account(payee, debit.ledger) {
             return Some(Status::PayeeNotAllowed);
         }
         if rule.from.is_some_and(|from| today < from) || rule.until.is_some_and(|until| today > until) {

@@ -116,6 +116,7 @@ impl PlanningView<'_> {
         let transfer = request.transfer;
         if request.initiator == Originator::Bank
             || self.context.cross_shard.claim_payments.contains(&transfer.id)
+            || self.is_payment_head(transfer)
         {
             return Ok(SpendingKind::Exempt(Timestamp::ZERO));
         }

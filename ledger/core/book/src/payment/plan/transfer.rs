@@ -6,9 +6,10 @@ use crate::account::{Account, AccountFlags};
 use crate::bank_ids::Originator;
 use crate::context::CrossShardFacts;
 use crate::payment::clearing::is_clearing;
+use crate::payment::mark::{self, payments_account};
 use crate::payment::plan::PlanningView;
 use crate::payment::reversal::reversed_payment_id;
-use crate::quantity::{AccountSlot, Amount, Timestamp};
+use crate::quantity::{AccountId, AccountSlot, Amount, LedgerCode, Timestamp};
 use crate::restriction::BACKDATED_ENTRY_CODE;
 use crate::status::CreateTransferStatus as Status;
 use crate::transfer::{Transfer, TransferFlags};
@@ -84,13 +85,18 @@ impl PlanningView<'_> {
         }
         let sides = self.resolve_accounts(request, known_slots)?;
         let timestamp = self.transfer_timestamp(request, sides)?;
+        let is_head = self.is_payment_head(transfer);
         if let Some(status) =
-            closed_account_status(sides).filter(|_| !self.replaces_earlier_reservation(request))
+            closed_account_status(sides).filter(|_| !is_head && !self.replaces_earlier_reservation(request))
         {
             return request.reject_with(status);
         }
         let amount = amount_after_balancing(request, sides, self.context.cross_shard);
-        let spending_kind = self.check_balances(request, sides, timestamp, amount)?;
+        let spending_kind = if is_head {
+            SpendingKind::Exempt(Timestamp::ZERO)
+        } else {
+            self.check_balances(request, sides, timestamp, amount)?
+        };
         let record = Transfer { amount, timestamp, ..*transfer };
         // Funds stay reserved until the other shard has decided.
         let awaits_decision = transfer.flags.contains(TransferFlags::TO_OTHER_SHARD)
@@ -112,6 +118,18 @@ impl PlanningView<'_> {
         })
     }
 
+    /// Returns whether a transfer is the head of a payment's step, which no state of an account rejects.
+    #[inline(always)]
+    pub(super) fn is_payment_head(&self, transfer: &Transfer) -> bool {
+        mark::is_head(transfer) && self.book.behaviour().protects_payments_with_legs()
+    }
+
+    /// Returns whether an account is the payments account of a transfer's currency.
+    #[inline(always)]
+    pub(super) fn is_payments_account(&self, account: AccountId, ledger: LedgerCode) -> bool {
+        account == payments_account(ledger).id && self.book.behaviour().protects_payments_with_legs()
+    }
+
     #[inline(always)]
     fn resolve_accounts(
         &self,
@@ -127,7 +145,13 @@ impl PlanningView<'_> {
         let Some(credit_slot) =
             known_slots.map(|[_, slot]| slot).or_else(|| self.slot_of(transfer.credit_account_id))
         else {
-            return request.reject_with(Status::CreditAccountNotFound);
+            // The sender opens the payments account and tries again, so this rejection must not consume the id.
+            let may_open = self.is_payments_account(transfer.credit_account_id, transfer.ledger);
+            return request.reject_with(if may_open {
+                Status::CreditAccountIsAControlAccount
+            } else {
+                Status::CreditAccountNotFound
+            });
         };
         let (debit, credit) = (self.account(debit_slot), self.account(credit_slot));
         if debit.ledger != credit.ledger {
@@ -143,10 +167,13 @@ impl PlanningView<'_> {
             request.initiator == Originator::Client
                 && self.book.loans.is_restricted_control_account(account, is_reservation || mimics_loan)
         };
-        if is_control_account(transfer.debit_account_id) {
+        let is_payments_account = |account| self.is_payments_account(account, transfer.ledger);
+        if is_control_account(transfer.debit_account_id) || is_payments_account(transfer.debit_account_id) {
             return request.reject_with(Status::DebitAccountIsAControlAccount);
         }
-        if is_control_account(transfer.credit_account_id) {
+        if is_control_account(transfer.credit_account_id)
+            || (is_payments_account(transfer.credit_account_id) && !mark::uses_payments_account(transfer))
+        {
             return request.reject_with(Status::CreditAccountIsAControlAccount);
         }
         Ok(TransferAccounts { debit, credit, debit_slot, credit_slot })

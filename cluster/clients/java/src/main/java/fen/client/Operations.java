@@ -1099,6 +1099,75 @@ public abstract class Operations {
         return Invocation.write(() -> call.body(PaymentFile.class));
     }
 
+    /** Pays all or a part of what a payment reserves; the rest stays reserved. */
+    public WriteResult<PaymentResult> capturePayment(BigInteger paymentId, CapturePaymentRequest request) {
+        return capturePayment(paymentId, request, null);
+    }
+
+    /**
+     * Pays all or a part of what a payment reserves; the rest stays reserved. The approver and the audit log see
+     * <code>reason</code>.
+     */
+    public WriteResult<PaymentResult> capturePayment(BigInteger paymentId, CapturePaymentRequest request, String reason) {
+        Invocation call = new Invocation(transport, "POST", "/v1/payments/{}/captures", paymentId).request(request).reason(reason)
+                .statuses(List.of("status"), List.of("created", "exists"));
+        return Invocation.write(() -> call.first(PaymentResult.class));
+    }
+
+    /** Pays or reserves one or more legs, all or none. */
+    public WriteResult<PaymentResult> createPayment(CreatePaymentRequest request) {
+        return createPayment(request, null);
+    }
+
+    /** Pays or reserves one or more legs, all or none. The approver and the audit log see <code>reason</code>. */
+    public WriteResult<PaymentResult> createPayment(CreatePaymentRequest request, String reason) {
+        Invocation call = new Invocation(transport, "POST", "/v1/payments").request(request).reason(reason)
+                .statuses(List.of("status"), List.of("created", "exists"));
+        return Invocation.write(() -> call.first(PaymentResult.class));
+    }
+
+    /** Finds the payments with a reference. */
+    public PaymentPage findPayments(FindPaymentsRequest request) {
+        Invocation call = new Invocation(transport, "GET", "/v1/payments").request(request);
+        return call.body(PaymentPage.class);
+    }
+
+    /** Iterates over the payments of all pages, with one request per page. Finds the payments with a reference. */
+    public Iterable<Payment> iterPayments(FindPaymentsRequest request) {
+        Invocation call = new Invocation(transport, "GET", "/v1/payments").request(request);
+        return call.paged("payments", Payment.class);
+    }
+
+    /** Returns a payment with its state, legs, captures and refunds. */
+    public Payment lookupPayment(BigInteger id) {
+        Invocation call = new Invocation(transport, "GET", "/v1/payments/{}", id);
+        return call.body(Payment.class);
+    }
+
+    /** Returns all or a part of what was paid. */
+    public WriteResult<PaymentResult> refundPayment(BigInteger paymentId, RefundPaymentRequest request) {
+        return refundPayment(paymentId, request, null);
+    }
+
+    /** Returns all or a part of what was paid. The approver and the audit log see <code>reason</code>. */
+    public WriteResult<PaymentResult> refundPayment(BigInteger paymentId, RefundPaymentRequest request, String reason) {
+        Invocation call = new Invocation(transport, "POST", "/v1/payments/{}/refunds", paymentId).request(request).reason(reason)
+                .statuses(List.of("status"), List.of("created", "exists"));
+        return Invocation.write(() -> call.first(PaymentResult.class));
+    }
+
+    /** Releases all that a payment still reserves. */
+    public WriteResult<PaymentResult> voidPayment(BigInteger paymentId, VoidPaymentRequest request) {
+        return voidPayment(paymentId, request, null);
+    }
+
+    /** Releases all that a payment still reserves. The approver and the audit log see <code>reason</code>. */
+    public WriteResult<PaymentResult> voidPayment(BigInteger paymentId, VoidPaymentRequest request, String reason) {
+        Invocation call = new Invocation(transport, "POST", "/v1/payments/{}/void", paymentId).request(request).reason(reason)
+                .statuses(List.of("status"), List.of("created", "exists"));
+        return Invocation.write(() -> call.first(PaymentResult.class));
+    }
+
     /** Closes a month or quarter to further value dates. */
     public WriteResult<AgreementOutcome> closePeriod(ClosePeriodRequest request) {
         return closePeriod(request, null);

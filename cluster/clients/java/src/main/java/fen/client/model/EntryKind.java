@@ -6,6 +6,7 @@ import fen.client.WireEnum;
 public enum EntryKind implements WireEnum {
     PAYMENT("payment"),
     REVERSAL("reversal"),
+    REFUND("refund"),
     LOAN("loan"),
     AUTOMATIC("automatic"),
     RECEIVABLE("receivable"),

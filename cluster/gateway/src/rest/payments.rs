@@ -1,0 +1,39 @@
+//! REST endpoints for payments with legs that do not map to one command of `fen exec`.
+
+use super::body::{FullBody, parse_body};
+use super::reports::invalid_field;
+use super::{JsonEndpointRequest, JsonEndpointResponse, execute_text, to_json};
+use crate::Gateway;
+use axum::extract::{Path, State};
+use axum::http::HeaderMap;
+use axum::routing::{MethodRouter, post};
+use fen_json::payments::parse_step;
+use fen_json::{FieldPath, Json};
+use fen_ledger::payment::StepKind;
+
+/// Creates the handler of a capture, void or refund of the payment in the path.
+pub(super) fn step_route(kind: StepKind) -> MethodRouter<Gateway> {
+    post(
+        async move |State(gateway): State<Gateway>,
+                    Path(payment): Path<String>,
+                    headers: HeaderMap,
+                    FullBody(body): FullBody| {
+            let parse = |text: &str| {
+                let id =
+                    fen_json::id(&Json::Text(payment.as_str().into()), &FieldPath::Root.field("payment_id"))?;
+                parse_step(kind, id.into(), &parse_body(text.as_bytes())?)
+            };
+            execute_text(&gateway, &headers, &body, parse).await
+        },
+    )
+}
+
+pub(super) fn find_by_reference(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {
+    let JsonEndpointRequest { gateway, call_context, query, .. } = page;
+    Box::pin(async move {
+        let reference = query.parameter_text("reference").filter(|text| !text.is_empty());
+        let reference = reference.ok_or_else(|| invalid_field("reference", "is missing".to_owned()))?;
+        let after = query.parameter_text("after").unwrap_or_default();
+        Ok(Some(to_json(&gateway.find_payments(reference, after, call_context).await?)))
+    })
+}

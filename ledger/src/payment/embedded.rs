@@ -1,0 +1,75 @@
+//! Runs the life cycle of payments on an embedded ledger.
+
+use super::PaymentBooks;
+use crate::{AsyncLedger, InvalidRequest, Ledger, LedgerError, LedgerResult};
+use fen_book::{
+    Account, AccountId, CreateTransferStatus, Timestamp, TimestampedStatus, Transfer, TransferId,
+};
+
+type Outcomes = Vec<TimestampedStatus<CreateTransferStatus>>;
+
+impl PaymentBooks for Ledger {
+    type Error = LedgerError;
+
+    fn now(&self) -> Timestamp {
+        self.clock()
+    }
+
+    async fn lookup_near(
+        &self,
+        ids: &[TransferId],
+        _: Option<AccountId>,
+    ) -> LedgerResult<Vec<Option<Transfer>>> {
+        self.lookup_transfers(ids)
+    }
+
+    async fn lookup_parties(&self, ids: &[AccountId]) -> LedgerResult<Vec<Option<Account>>> {
+        self.lookup_accounts(ids)
+    }
+
+    async fn open_payments_account(&self, account: Account) -> LedgerResult<()> {
+        self.create_accounts(&[account]).map(drop)
+    }
+
+    async fn submit_chain(&self, chain: &[Transfer]) -> LedgerResult<Outcomes> {
+        self.create_transfers(chain)
+    }
+
+    fn incomplete_error(&self) -> LedgerError {
+        InvalidRequest::IncompletePayment.into()
+    }
+}
+
+impl PaymentBooks for AsyncLedger {
+    type Error = LedgerError;
+
+    fn now(&self) -> Timestamp {
+        self.ledger().clock()
+    }
+
+    async fn lookup_near(
+        &self,
+        ids: &[TransferId],
+        _: Option<AccountId>,
+    ) -> LedgerResult<Vec<Option<Transfer>>> {
+        let ids = ids.to_vec();
+        self.spawn_query(move |ledger| ledger.lookup_transfers(&ids)).await
+    }
+
+    async fn lookup_parties(&self, ids: &[AccountId]) -> LedgerResult<Vec<Option<Account>>> {
+        let ids = ids.to_vec();
+        self.spawn_query(move |ledger| ledger.lookup_accounts(&ids)).await
+    }
+
+    async fn open_payments_account(&self, account: Account) -> LedgerResult<()> {
+        self.create_accounts(&[account]).await.map(drop)
+    }
+
+    async fn submit_chain(&self, chain: &[Transfer]) -> LedgerResult<Outcomes> {
+        self.create_transfers(chain).await
+    }
+
+    fn incomplete_error(&self) -> LedgerError {
+        InvalidRequest::IncompletePayment.into()
+    }
+}
