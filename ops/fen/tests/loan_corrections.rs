@@ -149,18 +149,28 @@ fn higher_rate_starts_after_the_billed_instalments_and_spares_settled_loans() {
 }
 
 #[test]
-fn rate_cut_is_not_reversed_once_the_borrower_has_paid_what_it_billed() {
-    let bank = Bank::lending_at("18");
-    bank.exec(&json!({"op": "reschedule", "id": 300, "loan_id": 1, "rate": "12"}));
-    bank.repay(201, 1, "118000");
-    bank.close_days("2026-03-14");
-    bank.repay(202, 1, "111000");
-    bank.close_days("2026-03-20");
-    assert_eq!(
-        bank.status(&json!({"op": "reverse", "id": 301, "event_id": 300})),
-        "raises_billed_instalments"
-    );
-    assert_eq!(bank.loan(1)["days_past_due"], 0);
+fn rescheduling_is_not_reversed_once_the_borrower_has_paid_what_it_billed() {
+    // February's instalment was billed at 18 %. Each change lowers or postpones the one of March.
+    for (mut change, march) in [
+        (json!({"rate": "12"}), Some("111000")),
+        (json!({"rate": "12", "periods": 11, "first_due_on": "2026-03-15"}), Some("111000")),
+        (json!({"periods": 23}), Some("66500")),
+        (json!({"from": "2026-03-15", "to": "2026-04-01"}), None),
+    ] {
+        let bank = Bank::lending_at("18");
+        bank.repay(201, 1, "118000");
+        (change["op"], change["id"], change["loan_id"]) = ("reschedule".into(), 300.into(), 1.into());
+        bank.exec(&change);
+        bank.close_days("2026-03-14");
+        if let Some(amount) = march {
+            bank.repay(202, 1, amount);
+        }
+        bank.close_days("2026-03-20");
+        assert_eq!(bank.loan(1)["days_past_due"], 0, "{change}");
+        let status = bank.status(&json!({"op": "reverse", "id": 301, "event_id": 300}));
+        assert_eq!(status, "raises_billed_instalments", "{change}");
+        assert_eq!(bank.loan(1)["days_past_due"], 0, "{change}");
+    }
 }
 
 #[test]

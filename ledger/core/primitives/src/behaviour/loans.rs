@@ -190,7 +190,7 @@ rules! {
     /// A further draw need not name the loan's product.
     takes_product_of_draw_from_loan since V7;
     /// A backdated rate, term or schedule is rejected if it raises what has already fallen due. So is the reversal of
-    /// a rate that was billed.
+    /// a rescheduling that was billed.
     protects_billed_instalments since V7;
     /// An event with the id of a correction can be dated in a closed period, and is no concession to the borrower.
     recognises_corrections since V7;

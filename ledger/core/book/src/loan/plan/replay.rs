@@ -38,7 +38,7 @@ impl LoanPlanner<'_> {
         {
             return Err(if is_reversal { Status::LaterEventsRestOnIt } else { Status::LoanClosed });
         }
-        if self.reverses_billed_rate_cut(plan) {
+        if self.reverses_billed_terms(plan) {
             return Err(Status::RaisesBilledInstalments);
         }
         if is_balanced && !self.loans.behaviour.checks_events_in_date_order() {
@@ -58,15 +58,28 @@ impl LoanPlanner<'_> {
         Err(if is_reversal { Status::EventNotReversible } else { Status::DateOutOfRange })
     }
 
-    /// Returns whether a plan reverses a rate at which an instalment has since been billed, and leaves more of it unpaid.
+    /// Returns whether a plan reverses a rescheduling under which instalments were billed, and leaves more of it unpaid.
     /// The borrower would be late with an amount that was never billed.
-    fn reverses_billed_rate_cut(&self, plan: &LoanPlan) -> bool {
+    fn reverses_billed_terms(&self, plan: &LoanPlan) -> bool {
+        use EventKind::{ChangePeriods, ChangeRate, Reamortise, Restructure, ShiftDueDate};
         let LoanRegisterUpdate::Expanded { loan, reverses: Some(id), .. } = &plan.register_update else {
             return false;
         };
-        let is_rate = |event: &Event| event.id == *id && matches!(event.kind, EventKind::ChangeRate { .. });
-        let before =
-            self.loans.loan(loan.id, self.accounts).filter(|before| before.events.iter().any(is_rate));
+        let is_rescheduling = |event: &Event| {
+            event.id == *id
+                && matches!(
+                    event.kind,
+                    ChangeRate { .. }
+                        | ChangePeriods { .. }
+                        | Restructure { .. }
+                        | Reamortise
+                        | ShiftDueDate { .. }
+                )
+        };
+        let before = self
+            .loans
+            .loan(loan.id, self.accounts)
+            .filter(|before| before.events.iter().any(is_rescheduling));
         let (Some(before), Some((_, booked))) = (before, self.loans.applied_operation(*id, self.accounts))
         else {
             return false;
