@@ -83,6 +83,9 @@ impl Gateway {
             self.apply_agreements_in_sub_batches(&directory, &operations, call)
         })
         .await
+        .inspect(|results| {
+            self.audit_first_rejection(|| results.iter().map(|one| one.name.as_str()).collect())
+        })
     }
 
     async fn apply_agreements_in_sub_batches(

@@ -58,7 +58,11 @@ impl Gateway {
         call: &CallContext,
     ) -> Result<Vec<wire::Result>, ServeError> {
         let content = CommandContent::LoanEvents(&orders);
-        self.authorize_and_run(content, call, || self.submit_authorized_loan_events(&orders, call)).await
+        self.authorize_and_run(content, call, || self.submit_authorized_loan_events(&orders, call))
+            .await
+            .inspect(|results| {
+                self.audit_first_rejection(|| results.iter().map(|one| one.name.as_str()).collect())
+            })
     }
 
     async fn submit_authorized_loan_events(

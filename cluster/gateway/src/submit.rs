@@ -76,18 +76,22 @@ impl Gateway {
 
     /// Adds the status of the first rejected transfer to the audit line of a call, if the call has one.
     fn audit_rejected_transfer(&self, reply: &[u8]) {
-        use CreateTransferStatus::{Created, Exists, LinkedEventFailed};
+        self.audit_first_rejection(|| {
+            let results = records::unpack_results(reply).unwrap_or_default();
+            let outcomes = records::decode_outcomes(&results, CreateTransferStatus::from_number);
+            outcomes.unwrap_or_default().iter().map(|outcome| outcome.status.name()).collect()
+        });
+    }
+
+    /// Adds the first of the `statuses` that is a rejection to the audit line of a call, if the call has one.
+    pub(super) fn audit_first_rejection<'a>(&self, statuses: impl FnOnce() -> Vec<&'a str>) {
         let is_enforced = || self.directory().access_control.are_grants_enforced();
         let Some(caller) = Caller::current().filter(|caller| caller.has_subject() && is_enforced()) else {
             return;
         };
-        let results = records::unpack_results(reply).unwrap_or_default();
-        let outcomes =
-            records::decode_outcomes(&results, CreateTransferStatus::from_number).unwrap_or_default();
-        if let Some(rejected) =
-            outcomes.iter().find(|one| !matches!(one.status, Created | Exists | LinkedEventFailed))
-        {
-            caller.record_rejection(rejected.status.name().to_owned());
+        let is_rejection = |status: &&str| !["created", "exists", "linked_event_failed"].contains(status);
+        if let Some(status) = statuses().into_iter().find(is_rejection) {
+            caller.record_rejection(status.to_owned());
         }
     }
 

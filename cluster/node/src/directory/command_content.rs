@@ -413,7 +413,11 @@ impl CommandContent<'_> {
                 if let AgreementAction::Receivable(receivable) = &order.act {
                     return format!("{name}, receivable {}", receivable.receivable_id);
                 }
-                format!("{name} on account {}", order.account_id)
+                if order.account_id.is_zero() {
+                    name.to_owned()
+                } else {
+                    format!("{name} on account {}", order.account_id)
+                }
             }),
             Self::LoanProduct(product) => format!("product {} (ledger {})", product.id, product.ledger),
             Self::DirectoryChange(change) => change.describe(),
