@@ -4,7 +4,7 @@
     cargo xtask browser
 
 Logs in with the demo's link and runs a teller's tasks, also with only the keyboard and without JavaScript, and kills a
-shard's leader. It opens every page at phone, tablet and desktop widths and checks accessibility with axe-core.
+shard's leader. It opens every page in both languages at three widths, and checks accessibility with axe-core.
 
 --short opens only the teller's pages. --pictures saves a screenshot of each page at each width and in dark mode in
 target/screenshots. --docs regenerates the screenshots of docs/console.md. Requires Debian's `chromium` package. The
@@ -127,14 +127,18 @@ class Session:
         self.clicks += 1
         element.click()
 
-    def check_page(self, name: str) -> None:
-        """Checks the page's layout at all widths and its accessibility, and takes screenshots."""
+    def check_layout(self, name: str) -> None:
+        """Checks the page's layout at all widths, and takes screenshots."""
         for width_name, width in WIDTHS.items():
             self.page.set_viewport_size({"width": width, "height": 900})
             if self.page.evaluate("document.documentElement.scrollWidth > document.documentElement.clientWidth"):
                 self.record_error(f"overflows at {width_name} width")
             if self.arguments.pictures:
                 self.page.screenshot(path=SCREENSHOTS / f"{name}-{width_name}.png", full_page=True)
+
+    def check_page(self, name: str) -> None:
+        """Checks the page's layout and its accessibility, and takes screenshots."""
+        self.check_layout(name)
         if self.arguments.pictures:
             self.page.emulate_media(color_scheme="dark")
             self.page.screenshot(path=SCREENSHOTS / f"{name}-dark.png", full_page=True)
@@ -307,6 +311,17 @@ def check_without_javascript(session: Session) -> None:
     context.close()
 
 
+def upload_migration_report(session: Session) -> str:
+    """Uploads a report of differences, and returns the address of its page."""
+    row = f"2,{OVERDUE_LOAN},overdue_interest,120.00,118.36,another rate or day count"
+    report = f"line,loan,figure,stated,calculated,cause\n{row}\n".encode()
+    session.open("/console/migration")
+    session.page.locator("input[type=file]").set_input_files({"name": "report.csv", "mimeType": "text/csv", "buffer": report})
+    session.page.get_by_role("button", name="Show").click()
+    session.page.wait_for_url("**/migration?report=*")
+    return session.page.url.removeprefix(session.home)
+
+
 def check_every_page(session: Session) -> None:
     links = session.page.locator("nav#menu li a")
     pages = [(str(links.nth(at).text_content()), links.nth(at).get_attribute("href")) for at in range(links.count())]
@@ -324,10 +339,16 @@ def check_every_page(session: Session) -> None:
     pages.append(("Roll rates", "/console/reports?report=roll-rates"))
     pages.append(("Vintages", "/console/reports?report=vintages"))
     pages.append(("Nothing found", "/console/search?q=nobody"))
-    for name, address in pages:
-        session.open(str(address))
-        expect(session.page.locator("[data-live=soon]")).to_have_count(0, timeout=TIMEOUT_MS)
-        session.check_page(re.sub(r"\W+", "-", name.lower()))
+    pages.append(("Account", f"/console/accounts/{1003 << 64 | 1}"))
+    pages.append(("Differences", upload_migration_report(session)))
+    # English comes last, because the later steps expect it.
+    for language in ("zh-Hans", "en"):
+        session.open(f"/console/login/in/{language}")
+        for name, address in pages:
+            session.open(str(address))
+            expect(session.page.locator("[data-live=soon]")).to_have_count(0, timeout=TIMEOUT_MS)
+            check = session.check_page if language == "en" else session.check_layout
+            check(re.sub(r"\W+", "-", name.lower()) + ("" if language == "en" else "-zh"))
 
 
 def check_stale_page(session: Session) -> None:

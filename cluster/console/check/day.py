@@ -178,7 +178,6 @@ def afternoon(clerk: Clerk, names: dict[str, str]) -> None:
         clerk.submit("people.close_month")
         clerk.expect_confirmation("people.month_closed")
     with clerk.task("close the day"):
-        clerk.choose("people.close_the_day")
         clerk.submit("staff.close_day")
         clerk.expect_confirmation("staff.day_end_started")
 

@@ -14,13 +14,12 @@ use crate::cookies::{
 use crate::error::Error;
 use crate::host::{AuthenticationError, Credential, User};
 use crate::i18n::{MessageCatalog, fill, with_language};
-use crate::layout;
 use crate::logins::{Login, LoginHolder, LoginState, LoginStore};
-use crate::names;
 use crate::posted::PostedForm;
 use crate::session::{ConsoleState, Session};
 use crate::staff::proposal_reason_form;
 use crate::table::complete_tables;
+use crate::{layout, names};
 use axum::Router;
 use axum::body::to_bytes;
 use axum::extract::{DefaultBodyLimit, Path, Query, Request, State};
@@ -260,10 +259,16 @@ fn error_page(session: &Session, error: &Error) -> Html {
     let body = html! {
         p.message.bad role="alert" { (error.message) }
         p { ((error.remedy)(&words.errors)) }
-        @if !error.detail.is_empty() { p.quiet { (error.detail) } }
+        (layout::render_detail(&error.detail))
         p { a href="/console/" { (words.page_layout.home) } }
     };
-    let title = if error.is_not_found() { words.errors.not_found } else { words.errors.title };
+    let title = if error.is_outcome_unknown && session.is_form_response {
+        words.errors.outcome_unknown
+    } else if error.is_not_found() {
+        words.errors.not_found
+    } else {
+        words.errors.title
+    };
     layout::render_page(session, title, &body)
 }
 

@@ -10,7 +10,8 @@ pub(crate) use fen_messages::labels::{
     Collections, Errors, Frame, MessageTemplate, Operators, People, Reports, Servicing, Staff,
 };
 
-use fen_messages::Language;
+use fen_messages::{Language, LocalizableMessage};
+use fen_payments::reason::Reason;
 use std::sync::OnceLock;
 
 /// The console's messages in one language.
@@ -78,18 +79,30 @@ impl MessageCatalog {
     }
 }
 
-/// Returns the form field and the message for a rejection. An uncommon rejection is described by its status
-/// name.
-pub(crate) fn rejection_field_and_message(status: &str) -> (&'static str, String) {
+/// Explains a status with which the ledger rejected a command. An uncommon one is described by its name.
+pub(crate) fn status_message(status: &str) -> String {
     let messages = MessageCatalog::current();
-    let message = messages
-        .language
-        .message_for_code("status", status)
-        .or_else(|| messages.language.message_for_code("cli-status", status))
-        .map_or_else(
-            || fill!(messages.errors.rejected_with_status, status = status.replace('_', " ")),
-            str::to_owned,
-        );
-    let field = rejection_fields::FORM_FIELD_BY_STATUS.iter().find(|(name, _)| *name == status);
-    (field.map_or("", |(_, field)| field), message)
+    let message = ["status", "cli-status"]
+        .into_iter()
+        .find_map(|area| messages.language.message_for_code(area, status));
+    message.map_or_else(
+        || fill!(messages.errors.rejected_with_status, status = status.replace('_', " ")),
+        str::to_owned,
+    )
+}
+
+/// Returns the form field that a status refers to, or an empty name.
+pub(crate) fn field_of_status(status: &str) -> &'static str {
+    rejection_fields::FORM_FIELD_BY_STATUS
+        .iter()
+        .find(|(name, _)| *name == status)
+        .map_or("", |(_, field)| field)
+}
+
+/// Explains why a payment file or an item is rejected. A message without a translation gives way to that of its code.
+pub(crate) fn file_problem(message: &LocalizableMessage, reason: Reason) -> String {
+    let (language, code) = (MessageCatalog::current().language, reason.code());
+    let text = message.render(language, str::to_owned);
+    let fallback = language.message_for_code("term", code).filter(|_| text == message.as_str());
+    format!("{} ({code})", fallback.unwrap_or(&text))
 }

@@ -12,7 +12,7 @@ use fen_access::role::Permission;
 use fen_messages::Language;
 use fen_workflows::formatting::parse_id;
 use fen_workflows::order::new_id_for;
-use maud::{DOCTYPE, Html, html};
+use maud::{DOCTYPE, Html, ToHtml, html};
 use uuid::Uuid;
 
 /// Renders the head of every page. Asset URLs include the release version to invalidate browser caches.
@@ -142,6 +142,12 @@ pub(crate) fn render_optional_field(label: &str, name: &str, kind: &str, value: 
     }
 }
 
+/// Renders a form that uploads one file.
+pub(crate) fn render_file_form(session: &Session, action: &str, fields: &Html, button: &str) -> Html {
+    let file = html! { label { span { (session.messages().staff_pages.file) } input type="file" name="file" required; } };
+    render_multipart_form(session, action, &html! { (file) (fields) button { (button) } })
+}
+
 /// Renders a select box. Each choice is a value and its label.
 pub(crate) fn render_select(label: &str, name: &str, choices: &[(String, String)], selected: &str) -> Html {
     html! {
@@ -183,20 +189,27 @@ pub(crate) fn render_action(title: &str, form: &Html) -> Html {
     html! { details name="act" { summary { (title) } (form) } }
 }
 
-/// The severity of a message.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum MessageSeverity {
-    Success,
-    Warning,
-    Error,
+/// Renders a confirmation that all is well.
+pub(crate) fn render_success(text: impl ToHtml) -> Html {
+    html! { p.message.good { (text) } }
 }
 
-/// Renders a prominent message.
-pub(crate) fn render_message(severity: MessageSeverity, text: &Html) -> Html {
-    let class = match severity {
-        MessageSeverity::Success => "message good",
-        MessageSeverity::Warning => "message careful",
-        MessageSeverity::Error => "message bad",
-    };
-    html! { div class=(class) { (text) } }
+/// Renders something that the user should notice.
+pub(crate) fn render_warning(text: impl ToHtml) -> Html {
+    html! { div.message.careful { (text) } }
+}
+
+/// Renders a failure.
+pub(crate) fn render_error(text: impl ToHtml) -> Html {
+    html! { div.message.bad role="alert" { (text) } }
+}
+
+/// Renders a node's own words about a failure. They are English, so a page in another language folds them away.
+pub(crate) fn render_detail(text: &str) -> Html {
+    let messages = MessageCatalog::current();
+    html! {
+        @if !text.is_empty() {
+            details open[messages.language == Language::English] { summary { (messages.errors.detail) } p.quiet lang="en" { (text) } }
+        }
+    }
 }

@@ -10,7 +10,8 @@ use maud::{Html, html};
 type MenuEntry = (&'static str, &'static str, &'static [Permission]);
 
 /// Pages that are not available for an embedded ledger.
-const CLUSTER_ONLY_PATHS: [&str; 6] = [
+const CLUSTER_ONLY_PATHS: [&str; 7] = [
+    "/console/roles",
     "/console/readiness",
     "/console/cluster",
     "/console/nodes",
@@ -43,6 +44,7 @@ fn menu_groups(messages: &MessageCatalog) -> [(&'static str, Vec<MenuEntry>); 6]
         ("/console/collections", debt_collection.title, NEEDS_READ_CUSTOMERS),
         ("/console/suspense", debt_collection.suspense, NEEDS_READ_CUSTOMERS),
         ("/console/corrections", messages.loan_servicing.corrections, &[Permission::Lend]),
+        ("/console/migration", messages.loan_servicing.migration, NEEDS_READ_CUSTOMERS),
         ("/console/portfolio", staff_pages.portfolio, NEEDS_READ_AGGREGATES),
         ("/console/reports", reports.portfolio_reports, NEEDS_READ_AGGREGATES),
         ("/console/products", staff_pages.products, NEEDS_READ_AGGREGATES),
@@ -58,6 +60,7 @@ fn menu_groups(messages: &MessageCatalog) -> [(&'static str, Vec<MenuEntry>); 6]
     ];
     let controls = vec![
         ("/console/proposals", staff_pages.proposals, NEEDS_VIEW_PERMISSION),
+        ("/console/roles", staff_pages.roles, NEEDS_READ_ACCESS),
         ("/console/audit", staff_pages.audit, NEEDS_READ_ACCESS),
     ];
     let operations = vec![

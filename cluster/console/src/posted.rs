@@ -119,12 +119,12 @@ impl PostedForm {
         self.raw_fields().filter(|(name, _)| !matches!(*name, "form" | REVIEWED_FIELD)).collect()
     }
 
-    /// Parses a field as a number.
+    /// Reads a whole number.
     ///
     /// # Errors
     /// Returns an error if the field is not a number.
-    pub(crate) fn parse_number<N: std::str::FromStr>(&self, name: &str) -> Result<N, Error> {
-        parse_whole_number(name, self.field_text(name))
+    pub(crate) fn count<N: std::str::FromStr>(&self, name: &str) -> Result<N, Error> {
+        parse_count(self.field_text(name), name)
     }
 
     /// Parses all fields with this name as numbers, as sent by checkboxes.
@@ -134,13 +134,19 @@ impl PostedForm {
     pub(crate) fn parse_numbers<N: std::str::FromStr>(&self, name: &str) -> Result<Vec<N>, Error> {
         self.raw_fields()
             .filter(|(key, _)| *key == name)
-            .map(|(_, text)| parse_whole_number(name, text.trim()))
+            .map(|(_, text)| parse_count(text.trim(), name))
             .collect()
     }
 
     /// Returns an uploaded file, if one was selected.
     pub(crate) fn uploaded_file(&self, name: &str) -> Option<&UploadedFile> {
         self.files.iter().find(|file| file.form_field_name == name && !file.name.is_empty())
+    }
+
+    /// Returns the upload in the field `file`.
+    pub(crate) fn required_file(&self) -> Result<&UploadedFile, Error> {
+        self.uploaded_file("file")
+            .ok_or_else(|| Error::for_field("file", MessageCatalog::current().staff_pages.no_file))
     }
 
     /// Parses the fields of a URL-encoded form without checking the sender.
@@ -168,10 +174,9 @@ impl PostedForm {
     }
 }
 
-fn parse_whole_number<N: std::str::FromStr>(name: &str, text: &str) -> Result<N, Error> {
-    text.parse().map_err(|_| {
-        Error::bad_request(format!("{name}: {}", MessageCatalog::current().staff_pages.invalid_count))
-    })
+/// Parses a whole number in the field `name`.
+pub(crate) fn parse_count<N: std::str::FromStr>(text: &str, name: &str) -> Result<N, Error> {
+    text.parse().map_err(|_| Error::for_field(name, MessageCatalog::current().staff_pages.invalid_count))
 }
 
 /// Separates the files of [`PostedForm::render_hidden_copy`] from the other fields.

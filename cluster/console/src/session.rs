@@ -27,7 +27,7 @@ use axum::http::request::Parts;
 use fen_access::role::{Permission, Permissions};
 use fen_api::Client;
 use fen_connection::{Connection, ConnectionError};
-use fen_customers::CustomerFile;
+use fen_customers::{CustomerDetails, CustomerFile};
 use sha2::{Digest, Sha256};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -122,6 +122,14 @@ impl Session {
         self.query_ledger(move |_books| query(&*file)).await.map(Some)
     }
 
+    /// Returns a customer's details, if there are any.
+    ///
+    /// # Errors
+    /// Returns the error page if the query fails.
+    pub(crate) async fn customer_details(&self, customer: u64) -> Result<Option<CustomerDetails>, Error> {
+        Ok(self.query_customer_file(move |file| file.lookup_details(customer)).await?.flatten())
+    }
+
     /// Runs and caches a query that scans all accounts or loans. `name` identifies the query in the cache.
     ///
     /// # Errors
@@ -149,11 +157,10 @@ impl Session {
     pub(crate) async fn cached_totals<T: Send + Sync + 'static>(
         &self,
         name: impl Into<String>,
-        validity: FreshnessPolicy,
         query: impl Fn(&dyn Connection) -> Result<T, ConnectionError> + Send + Sync + 'static,
     ) -> Result<CachedAggregate<T>, Error> {
         if self.has_permission(Permission::ReadAggregates) {
-            return self.cached_aggregate(name, validity, query).await;
+            return self.cached_aggregate(name, FreshnessPolicy::UntilChanged, query).await;
         }
         let value = Arc::new(self.query_ledger(query).await?);
         Ok(CachedAggregate { value_with_age: Some((value, Duration::ZERO)), is_refreshing: false })
@@ -161,15 +168,13 @@ impl Session {
 
     /// Runs and caches a potentially slow history lookup for a single item. These results never evict cached
     /// totals. `started_at` is when the page started rendering; the timeout grows when the machine is busy.
-    ///
-    /// # Errors
-    /// Returns the error page if the query fails.
+    /// A failed lookup has no value.
     pub(crate) async fn cached_history_lookup<T: Send + Sync + 'static>(
         &self,
         name: String,
         started_at: Instant,
         query: impl Fn(&dyn Connection) -> Result<T, ConnectionError> + Send + Sync + 'static,
-    ) -> Result<CachedAggregate<T>, Error> {
+    ) -> CachedAggregate<T> {
         let compute: AggregateFn = Arc::new(move |books| Ok(Arc::new(query(books)?)));
         let validity = (
             FreshnessPolicy::FixedDuration(LOOKUP_CACHE_TTL),
@@ -179,7 +184,7 @@ impl Session {
             .lookups
             .get_or_calculate(&self.ledger_connection, (self.principal.clone(), name), validity, compute)
             .await
-            .map(CachedAggregate::downcast)
+            .map_or(CachedAggregate { value_with_age: None, is_refreshing: false }, CachedAggregate::downcast)
     }
 
     /// Returns the CSRF token for this session's forms.

@@ -29,6 +29,7 @@ mod loan_filter;
 mod loan_quotes;
 mod loan_view;
 mod microfinance;
+mod migration;
 mod opening_form;
 mod payment_forms;
 mod period;
@@ -39,6 +40,7 @@ mod proposals;
 mod reports;
 mod repricing;
 mod review;
+mod roles;
 mod search;
 pub mod services;
 mod setup;
@@ -79,7 +81,7 @@ pub(crate) fn routes() -> Router<ConsoleState> {
         .route("/console/setup", post(setup::submit))
         .route("/console/periods", post(period::close_accounting_period))
         .route("/console/search", get(search::search_page))
-        .route("/console/customers", get(customer::customers_start_page))
+        .route("/console/customers", get(search::search_page))
         .route("/console/customers/{customer}", get(customer::customer_page))
         .route("/console/customers/{customer}/loans", post(lending::disburse_loan))
         .route("/console/customers/{customer}/details", post(details::update_customer_details))
@@ -121,8 +123,11 @@ pub(crate) fn routes() -> Router<ConsoleState> {
         .route("/console/suspense", get(suspense::suspense_page))
         .route("/console/suspense/{receipt}/{verb}", post(suspense::submit))
         .route("/console/day-end", get(day_end::day_end_page).merge(post(day_end::start_day_end)))
+        .route("/console/day-end/due", post(day_end::execute_due))
         .route("/console/portfolio", get(portfolio::portfolio_page))
-        .route("/console/products", get(products::products_page))
+        .route("/console/products", get(products::products_page).merge(post(products::register_product)))
+        .route("/console/migration", get(migration::migration_page).merge(post(migration::upload_report)))
+        .route("/console/roles", get(roles::roles_page).merge(post(roles::submit)))
         .route("/console/products/{product}", get(product_page))
         .route("/console/products/{product}/reprice", post(repricing::submit))
         .route("/console/schedule", get(calculator::calculator_page))

@@ -189,6 +189,16 @@ fn is_running(in_flight: &watch::Receiver<()>) -> bool {
 }
 
 impl<T: Send + Sync + 'static> CachedAggregate<T> {
+    /// Returns the value, if there is one yet.
+    pub(crate) fn value(&self) -> Option<&T> {
+        self.value_with_age.as_ref().map(|(value, _)| &**value)
+    }
+
+    /// Returns the `data-live` attribute of the element that shows the value.
+    pub(crate) fn refresh(&self) -> Option<&'static str> {
+        self.is_refreshing.then_some("soon")
+    }
+
     /// Downcasts a type-erased aggregate to `T`.
     pub(crate) fn downcast(sum: CachedAggregate) -> Self {
         let value_with_age = sum.value_with_age.and_then(|(value, age)| Some((value.downcast().ok()?, age)));

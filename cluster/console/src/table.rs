@@ -39,6 +39,11 @@ impl Cell {
         Self { column: column.to_owned(), css_class: None, content: content.to_html(), needs_column: true }
     }
 
+    /// Creates a cell with a date, which stays on one line.
+    pub(crate) fn date(column: &str, day: impl std::fmt::Display) -> Self {
+        Self::text(column, html! { span.day { (day) } })
+    }
+
     /// Creates a cell with a right-aligned number.
     pub(crate) fn number(column: &str, content: impl ToHtml) -> Self {
         Self { css_class: Some("figure"), ..Self::text(column, content) }
@@ -64,8 +69,8 @@ impl Cell {
     }
 }
 
-/// Renders a table. On a narrow screen, one with several columns of text shows each row as a block, and any other
-/// scrolls horizontally.
+/// Renders a table. On a narrow screen, one that would not fit shows each row as a block, so that no figure is out
+/// of sight.
 pub(crate) fn render_table(rows: impl IntoIterator<Item = impl Into<Vec<Cell>>>) -> Html {
     let rows: Vec<Vec<Cell>> = rows.into_iter().map(Into::into).collect();
     let Some(first) = rows.first() else {
@@ -73,7 +78,7 @@ pub(crate) fn render_table(rows: impl IntoIterator<Item = impl Into<Vec<Cell>>>)
     };
     let shown: Vec<usize> =
         (0..first.len()).filter(|index| rows.iter().any(|row| row[*index].needs_column)).collect();
-    let is_list = first.iter().filter(|cell| cell.css_class.is_none()).count() > 1;
+    let is_list = first.iter().filter(|cell| cell.css_class.is_none()).count() > 1 || shown.len() > 3;
     html! {
         (Html::from_already_escaped_const(TABLE_MARK))
         table class=[is_list.then_some("rows")] {

@@ -75,7 +75,9 @@ async fn new_account_of_the_bank_takes_cash_that_is_in_todays_journal() {
     assert_shows(&submit_and_follow(&mut clerk, &list, path, &fields).await, &["bank/1 1000 Cash"]);
     let (account, action) = (clerk.open("/console/accounts/1002").await, "/console/accounts/1002/cash");
     submit_and_follow(&mut clerk, &account, action, &[("cash", "bank/1"), ("amount", "43.21")]).await;
-    assert_shows(&clerk.open("/console/accounts/1002").await, &["Cash deposit"]);
+    assert_shows(&clerk.open("/console/accounts/1002").await, &["cash deposit"]);
+    let document = clerk.open("/console/accounts/1002/statement.csv").await.text;
+    assert!(document.contains(",cash deposit,"), "{document}");
     assert_shows(&clerk.open("/console/journal").await, &["This day is still open", "43.21"]);
 }
 
@@ -119,4 +121,38 @@ async fn correction_is_previewed_and_then_posted() {
     assert_shows(&officer.send_form(&review, action, &[]).await, &["This is correction", "Done"]);
     assert_eq!(first_interest(), 6_000);
     assert_shows(&submit_and_follow(&mut officer, &review, action, &[]).await, &["already processed"]);
+}
+
+#[tokio::test]
+async fn input_errors_and_file_problems_are_chinese_on_a_chinese_page() {
+    let directory = tempfile::tempdir().unwrap();
+    let mut officer = browser_with_files(bank_with_arrears(), directory.path());
+    officer.open("/console/login/in/zh-Hans").await;
+    let (loan, action) = (officer.open("/console/loans/5").await, "/console/loans/5/reschedule");
+    let files = officer.open("/console/files").await;
+    let file = "id,act,debit_account,credit_account,amount,currency\n1,transfer,1001,77,1.00,CNY\n2,transfer,1001,1002,1.234,CNY\n";
+    for page in [
+        officer.submit(&loan, action, &[("rate", "x")]).await,
+        officer.submit(&loan, action, &[("from_day", "2026-05-02")]).await,
+        officer.submit(&loan, action, &[]).await,
+        officer
+            .submit_with_file(&files, "/console/files/check", &[("message_id", "1")], "file", ("1.csv", file))
+            .await,
+    ] {
+        let text = page.visible_text();
+        let is_english = |word: &&str| word.len() > 1 && word.bytes().all(|byte| byte.is_ascii_lowercase());
+        let words: Vec<&str> = text.split(' ').collect();
+        assert!(!words.windows(2).any(|pair| pair.iter().all(is_english)), "{text}");
+    }
+}
+
+#[tokio::test]
+async fn product_file_is_reviewed_and_registered() {
+    let (mut owner, path) = (Browser::for_ledger(bank()), "/console/products");
+    let page = owner.open(path).await;
+    let terms = "id = 9\nledger = 156\nannual_rate = \"7.5\"\nperiods = 6\n";
+    assert_eq!(owner.upload(&page, path, ("9.toml", "id = ")).await.status, 422);
+    let page = owner.open(path).await;
+    let address = owner.upload(&page, path, ("9.toml", terms)).await.redirect_location.unwrap();
+    assert_shows(&owner.open(&address).await, &["The product is registered.", "7.5 % a year, 6 instalments"]);
 }

@@ -165,7 +165,7 @@ async fn takings_loan_is_repaid_from_a_sale_and_collateral_can_be_pledged() {
     let item = [("collateral_id", "1"), ("kind", "vehicle"), ("value", "3,000.00")];
     let register =
         submit_and_follow(&mut officer, &register, "/console/microfinance/put_collateral", &item).await;
-    assert_shows(&register, &["1 Vehicle 3,000.00 0.00"]);
+    assert_shows(&register, &["1 vehicle 3,000.00 0.00"]);
     let (security, pledge) =
         (officer.open(&format!("{address}/security")).await, "/console/microfinance/pledge_collateral");
     let excessive =
@@ -207,7 +207,7 @@ async fn product_is_repriced_from_its_page() {
     let connection: &dyn Connection = &*ledger;
     let mut owner = Browser::for_ledger(ledger.clone());
     let (product, action) = (owner.open("/console/products/102").await, "/console/products/102/reprice");
-    let fields = |rate, basis, from| [("rate", rate), ("basis", basis), ("from", from)];
+    let fields = |rate, basis, from| [("rate", rate), ("rate_per", basis), ("from", from)];
     for invalid in [
         fields("low", "year", "2026-04-12"),
         fields("9.5", "year", ""),
@@ -352,7 +352,7 @@ async fn contact_note_has_the_length_limit_of_the_command_line() {
     let (case, action) = (collector.open("/console/collections/5").await, "/console/collections/5/note");
     let rejected = collector.submit(&case, action, &[("text", &"x".repeat(1_801))]).await;
     assert_eq!(rejected.status, 422);
-    assert_shows(&rejected, &["must be 1 to 1800 bytes"]);
+    assert_shows(&rejected, &["up to 1,800 bytes"]);
     assert_shows(
         &submit_and_follow(&mut collector, &case, action, &[("text", "Pays on Friday")]).await,
         &["Pays on Friday"],

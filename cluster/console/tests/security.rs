@@ -15,7 +15,7 @@ async fn pages_require_login_and_login_links_are_single_use() {
     let link = logins.create_login_link("");
     let mut teller = Browser::new(router);
     assert_eq!(teller.open(&link).await.status, 200);
-    assert!(teller.open("/console/").await.visible_text().contains("Awaiting your approval"));
+    assert!(teller.open("/console/").await.visible_text().contains("Find a customer by name"));
     let reused = anonymous.open(&link).await;
     assert_eq!(reused.status, 401);
     assert!(reused.visible_text().contains("This link has been used"));

@@ -265,7 +265,7 @@ async fn trial_balance_amounts_link_to_their_entries() {
     assert_shows(&schedule, &["1,066.19", "Annualised cost 12.6"]);
     let invalid = manager.open("/console/schedule?calculate=1&principal=12000&currency=CNY&rate=12&periods=0&unit=month&interest=declining&amortisation=equal_instalment&interest_accrual=daily&day_count=act/365&disbursed_on=2026-03-02").await;
     assert!(
-        invalid.text.contains("<p role=\"alert\">") && !invalid.text.contains("<table"),
+        invalid.text.contains("bad\" role=\"alert\">") && !invalid.text.contains("<table"),
         "{}",
         invalid.visible_text()
     );
@@ -314,7 +314,7 @@ async fn payment_file_is_previewed_approved_and_reported() {
     let action = file.text.split("action=\"").find(|form| form.contains("/release\"")).unwrap();
     let action = action.split('"').next().unwrap().to_owned();
     let rejected = teller.submit(&file, &action, &[("by", "anna")]).await;
-    assert_eq!(rejected.status, 400);
+    assert_eq!(rejected.status, 422);
     let mut file = submit_and_follow(&mut teller, &file, &action, &[("by", "bo")]).await;
     let file_url = action.trim_end_matches("/release").to_owned();
     // The file is processed in the background.

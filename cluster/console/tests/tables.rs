@@ -136,6 +136,8 @@ async fn receipt_in_suspense_is_assigned_or_returned_once() {
     submit_and_follow(&mut teller, &list, assign, &[("loan", "5")]).await;
     assert_shows(&teller.open("/console/loans/5").await, &["Past due 1,000.00"]);
     assert_shows(&teller.submit(&list, "/console/suspense/21/return", &[]).await, &["already been assigned"]);
+    let receipt = teller.open("/console/transfers/21").await;
+    assert_shows(&teller.submit(&receipt, "/console/transfers/21/reverse", &[]).await, &["already assigned"]);
     assert_shows(
         &submit_and_follow(&mut teller, &list, "/console/suspense/22/return", &[]).await,
         &["No records."],
@@ -145,25 +147,35 @@ async fn receipt_in_suspense_is_assigned_or_returned_once() {
 
 #[tokio::test]
 async fn pages_agree_with_the_api_after_random_operations() {
-    for seed in 1..=4_u64 {
+    for seed in 1..=8_u64 {
         let (ledger, mut state) = (bank_with_arrears(), seed);
         let mut below = move |limit: u64| {
             state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
             (state >> 33) % limit
         };
         let (books, mut user): (&dyn Connection, _) = (&*ledger, Browser::for_ledger(ledger.clone()));
+        let mut reservations = Vec::new();
         for id in 100..115 {
             let amount = 1 + below(250_000);
             let event =
                 |op: &str| execute(&ledger, &json!({"op": op, "id": id, "loan_id": 5, "amount": amount}));
-            let reply = match below(7) {
-                _ if id == 112 && seed.is_multiple_of(2) => {
-                    execute(&ledger, &json!({"op": "write_off", "id": id, "loan_id": 5}))
-                }
+            let loan_event = |fields: Value| {
+                let mut line = json!({"id": id, "loan_id": 5});
+                line.as_object_mut().unwrap().extend(fields.as_object().unwrap().clone());
+                execute(&ledger, &line)
+            };
+            let reply = match below(13) {
+                _ if id == 112 && seed.is_multiple_of(2) => loan_event(json!({"op": "write_off"})),
+                _ if id > 112 && seed.is_multiple_of(2) => event("recover"),
                 0 => pay(&ledger, id, ["1001", "1002"], amount),
                 1 => pay(&ledger, id, ["1002", "1001"], amount),
                 2 | 3 => event("repay"),
                 4 => event("prepay"),
+                5 => loan_event(json!({"op": "waive_debt", "kind": "principal", "amount": amount})),
+                6 => loan_event(json!({"op": "charge", "kind": "fee", "amount": amount / 100})),
+                7 => loan_event(json!({"op": "reschedule", "periods": 6 + below(12)})),
+                8 => execute(&ledger, &json!({"op": "reverse", "id": id, "event_id": id - 1 - below(3)})),
+                9 | 10 => reserve(&ledger, &mut reservations, id, amount / 10, below(3)),
                 _ => {
                     let today = books.day_end_status().unwrap().business_date.unwrap().day().unwrap();
                     let through = today.plus_days(i64::try_from(below(20)).unwrap()).unwrap();
@@ -172,8 +184,33 @@ async fn pages_agree_with_the_api_after_random_operations() {
             };
             println!("seed {seed}, step {id}: {reply}");
             assert_pages_agree(&mut user, &ledger).await;
+            for (id, state) in &reservations {
+                assert_shows(
+                    &user.open(&format!("/console/transfers/{id}")).await,
+                    &[&format!("Status {state}")],
+                );
+            }
         }
     }
+}
+
+/// Reserves funds, and then leaves, posts or releases the reservation. Records the state that it must have.
+fn reserve(ledger: &Ledger, reservations: &mut Vec<(u64, &str)>, id: u64, amount: u64, end: u64) -> String {
+    let submit = |event: Value| execute(ledger, &json!({"op": "create_transfers", "events": [event]}));
+    let reply =
+        submit(json!({"id": id, "debit_account_id": 1001, "credit_account_id": 1002, "amount": amount,
+        "ledger": 156, "code": 1, "flags": ["pending"]}));
+    let (flag, state) =
+        [("", "reserved"), ("post_pending_transfer", "paid"), ("void_pending_transfer", "released")]
+            [usize::try_from(end).unwrap()];
+    if reply.contains("created") {
+        assert!(
+            flag.is_empty()
+                || submit(json!({"id": id + 1_000, "pending_id": id, "flags": [flag]})).contains("created")
+        );
+        reservations.push((id, state));
+    }
+    reply
 }
 
 async fn assert_pages_agree(user: &mut Browser, ledger: &Ledger) {
@@ -191,6 +228,20 @@ async fn assert_pages_agree(user: &mut Browser, ledger: &Ledger) {
     let (loan, page) = (books.loan(LoanNumber(5)).unwrap().unwrap(), user.open("/console/loans/5").await);
     let (overdue, paid) = (yuan(loan.overdue.total().0), yuan(loan.paid.total().0));
     assert_shows(&page, &[&format!("Past due {overdue}"), &format!("Paid to date {paid}")]);
+    let owed = yuan(loan.recoverable.unwrap_or(loan.payoff).0);
+    let label = if loan.given_up.is_some() { "Still owed" } else { "Settlement amount today" };
+    let state = match (loan.state.as_str(), loan.days_past_due) {
+        ("active", 0) => "up to date".to_owned(),
+        ("active", 1) => "1 day past due".to_owned(),
+        ("active", days) => format!("{days} days past due"),
+        (state, _) => state.replace('_', " "),
+    };
+    assert_shows(&page, &[&format!("{label} {owed} CNY"), &format!("Loan 5 {state}")]);
+    let listed = &rows(&user.open("/console/customers/1001").await, "Principal owed")[0];
+    assert_eq!([&listed[2], &listed[5], &listed[6]], [&state, &yuan(loan.balances.principal.0), &overdue]);
+    assert_shows(&user.open("/console/collections/5").await, &[&state]);
+    let is_listed = !rows(&user.open("/console/collections").await, "Past due").is_empty();
+    assert_eq!(is_listed, loan.state == "active" && loan.days_past_due > 0);
     let shown = rows(&page, "Due on");
     assert_eq!(shown.len(), loan.instalments.len());
     for (row, instalment) in shown.iter().zip(&loan.instalments) {
@@ -204,4 +255,25 @@ async fn assert_pages_agree(user: &mut Browser, ledger: &Ledger) {
         );
         assert!(!row[1].contains("paid") || (open == 0 && instalment.paid.total().0 > 0), "{row:?}");
     }
+}
+
+#[tokio::test]
+async fn migration_report_counts_its_causes_and_rejects_another_file() {
+    let directory = tempfile::tempdir().unwrap();
+    let (mut officer, path) =
+        (browser_with_files(bank_with_arrears(), directory.path()), "/console/migration");
+    let page = officer.open(path).await;
+    let report = "line,loan,figure,stated,calculated,cause\n2,5,overdue_interest,120.01,120.00,rounding\n\
+        3,6,overdue_interest,7.00,6.99,rounding\n,,loan_count,3,2,\"<b>rows, in all\"\n";
+    let address = officer.upload(&page, path, ("report.csv", report)).await.redirect_location.unwrap();
+    let shown = officer.open(&address).await;
+    assert_shows(
+        &shown,
+        &["differ: 3.", "rounding 2", "2 5 overdue interest 120.01 120.00", "&lt;b&gt;rows, in all"],
+    );
+    assert_shows(&follow(&mut officer, &shown, "5").await, &["Past due 1,070.92"]);
+    let address = officer.upload(&page, path, ("report.csv", "")).await.redirect_location.unwrap();
+    assert_shows(&officer.open(&address).await, &["no differences"]);
+    assert_eq!(officer.upload(&page, path, ("loans.csv", "id,principal\n5,1.00\n")).await.status, 400);
+    assert_eq!(officer.open("/console/migration?report=1").await.status, 404);
 }

@@ -150,21 +150,9 @@ pub(crate) fn read(file: &Path) -> Result<Value, Failure> {
     let text = fen_tabular::read_document_file(file)
         .map_err(|error| Failure::unreachable(translate!("cli-product-cannot-be-read", name, error)))?;
     let product = fen_tabular::from_toml(&text);
-    product.map(dates_as_text).map_err(|error| Failure::rejected(format!("{name}: {error}")))
-}
-
-/// An unquoted TOML date is deserialized as an object with this single field.
-const TOML_DATETIME_FIELD: &str = "$__toml_private_datetime";
-
-fn dates_as_text(value: Value) -> Value {
-    match value {
-        Value::Object(mut fields) => match fields.remove(TOML_DATETIME_FIELD) {
-            Some(date) => date,
-            None => fields.into_iter().map(|(name, value)| (name, dates_as_text(value))).collect(),
-        },
-        Value::Array(values) => values.into_iter().map(dates_as_text).collect(),
-        other @ (Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_)) => other,
-    }
+    product
+        .map(fen_workflows::input::dates_as_text)
+        .map_err(|error| Failure::rejected(format!("{name}: {error}")))
 }
 
 /// Stores a file's product. The inner error rejects this file only; the outer one ends the command.

@@ -10,6 +10,7 @@ mod bank;
 mod batch;
 mod bench;
 mod cluster;
+mod console_roles;
 mod customer_documents;
 mod daily_limits;
 mod debug_bundle;

@@ -11,7 +11,10 @@ use std::time::{Duration, Instant};
 /// Sets up a teller who may move 50.00 alone, a second teller, two loan officers, an operator, an auditor and
 /// two security officers.
 async fn bank() -> Bank {
-    let mut bank = Bank::open();
+    with_staff(Bank::open()).await
+}
+
+pub(crate) async fn with_staff(mut bank: Bank) -> Bank {
     let small = Scope { ledgers: [CNY].into(), amount_limit: Some(5_000), ..Scope::default() };
     bank.add_user("anna", &[(Role::Teller, small)]).await;
     for (name, role) in [

@@ -15,24 +15,24 @@ pub(super) async fn submit(Path(action): Path<String>, form: PostedForm) -> Resu
     let flash = match action.as_str() {
         "drain" => drain_node(&form, client).await?,
         "transfer" => {
-            let (group, to): (u32, u64) = (form.parse_number("group")?, form.parse_number("to")?);
+            let (group, to): (u32, u64) = (form.count("group")?, form.count("to")?);
             client.transfer_leader(group, to).await?;
             fill!(messages.transferred, node = to, group = group_display_name(group))
         }
         "move" => {
-            let group: u32 = form.parse_number("group")?;
-            let (from, to): (u64, u64) = (form.parse_number("from")?, form.parse_number("to")?);
+            let group: u32 = form.count("group")?;
+            let (from, to): (u64, u64) = (form.count("from")?, form.count("to")?);
             client.move_replica(group, from, to).await?;
             fill!(messages.moved, shard = group, node = from, to)
         }
         "shard" => {
-            let (group, from): (u32, u32) = (form.parse_number("group")?, form.parse_number("from")?);
+            let (group, from): (u32, u32) = (form.count("group")?, form.count("from")?);
             // The shard number comes from the form, so submitting it twice creates only one shard.
             client.add_shard(group, form.parse_numbers("nodes")?, from).await?;
             fill!(messages.shard_added, shard = group)
         }
         "add" => {
-            let id: u64 = form.parse_number("node")?;
+            let id: u64 = form.count("node")?;
             let [peer_address, client_address] =
                 ["peer", "client"].map(|name| form.field_text(name).to_owned());
             client.add_node(wire::Node { id, peer_address, client_address }).await?;
@@ -42,7 +42,7 @@ pub(super) async fn submit(Path(action): Path<String>, form: PostedForm) -> Resu
             return Err(Error::bad_request(messages.remove_node_help));
         }
         "remove" => {
-            let node: u64 = form.parse_number("node")?;
+            let node: u64 = form.count("node")?;
             client.remove_node(node).await?;
             fill!(messages.node_removed, node)
         }
@@ -56,7 +56,7 @@ pub(super) async fn submit(Path(action): Path<String>, form: PostedForm) -> Resu
 }
 
 async fn drain_node(form: &PostedForm, client: &Client) -> Result<String, Error> {
-    let (node, messages): (u64, _) = (form.parse_number("node")?, &form.session.messages().operator_pages);
+    let (node, messages): (u64, _) = (form.count("node")?, &form.session.messages().operator_pages);
     let reports = form.session.backend_host.cluster_report().await.unwrap_or_default().reports;
     // A node's own report is the best source for the groups that it leads. A node that is down leads none.
     let status = reports.iter().find(|(id, _)| *id == node).and_then(|(_, report)| report.status.as_ref());

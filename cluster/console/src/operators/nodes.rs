@@ -3,14 +3,11 @@
 
 use super::{capacity, hour};
 use crate::i18n::Operators;
-use crate::layout::{
-    self, MessageSeverity, render_message, render_post_form, render_required_field, render_select,
-};
+use crate::layout::{self, render_post_form, render_required_field, render_select, render_warning};
 use crate::session::Session;
 use crate::table::{Cell, render_table};
 use fen_access::role::Permission;
-use fen_api::cluster_status::ClusterStatus;
-use fen_api::cluster_status::group_display_name;
+use fen_api::cluster_status::{ClusterStatus, group_display_name};
 use fen_api::node_reports::ClusterReport;
 use fen_api::wire;
 use fen_terms::shown::count;
@@ -23,7 +20,7 @@ pub(super) async fn nodes_page(session: Session) -> Html {
         Some(cluster_report) => html! {
             div #nodes data-live {
                 @if !cluster_report.standing.plan.is_empty() {
-                    (render_message(MessageSeverity::Warning, &html! {
+                    (render_warning(html! {
                         (messages.in_progress) ":"
                         ul { @for step in &cluster_report.standing.plan { li { (step) } } }
                     }))

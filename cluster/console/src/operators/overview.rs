@@ -2,17 +2,15 @@
 
 use super::capacity::DiskGrowth;
 use super::hour;
-use crate::components::business_date_metrics;
 use crate::error::Error;
 use crate::i18n::Operators;
-use crate::layout::{self, MessageSeverity, render_key_metrics, render_message};
+use crate::layout::{self, render_error, render_key_metrics, render_success, render_warning};
 use crate::session::Session;
 use crate::table::{Cell, render_table};
 use fen_access::audit::format_timestamp;
 use fen_access::role::Permission;
 use fen_api::cluster_status::ClusterStatus;
 use fen_api::node_reports::{ClusterReport, NodeReport};
-use fen_book::payment_files::{BatchEntry, BatchState};
 use fen_terms::shown::count;
 use maud::{Html, html};
 
@@ -28,11 +26,8 @@ pub(super) async fn readiness_page(session: Session) -> Result<Html, Error> {
     let (report, client) =
         report.zip(session.cluster_client.as_ref()).ok_or_else(|| Error::not_found(messages.local_ledger))?;
     let findings = Box::pin(report.standing.production_findings(client)).await;
-    let (tone, verdict) = if findings.is_empty() {
-        (MessageSeverity::Success, messages.ready)
-    } else {
-        (MessageSeverity::Warning, messages.not_ready)
-    };
+    let verdict =
+        if findings.is_empty() { render_success(messages.ready) } else { render_warning(messages.not_ready) };
     let rows = findings.iter().map(|found| {
         [
             Cell::text(messages.description, &found.problem.what),
@@ -40,7 +35,7 @@ pub(super) async fn readiness_page(session: Session) -> Result<Html, Error> {
         ]
     });
     let body = html! {
-        (render_message(tone, &html! { (verdict) }))
+        (verdict)
         (render_key_metrics(&[(messages.backup, render_restorable_time(messages, &report.standing))]))
         @if !findings.is_empty() { (render_table(rows)) }
     };
@@ -57,10 +52,8 @@ fn render_restorable_time(messages: &Operators, cluster_status: &ClusterStatus) 
 /// Renders the overview without the page layout, for the start page.
 pub(crate) async fn render_overview(session: &Session) -> Result<Html, Error> {
     let messages = &session.messages().operator_pages;
-    match session.backend_host.cluster_report().await {
-        Some(cluster_report) => Ok(cluster_overview(session, messages, &cluster_report)),
-        None => embedded_overview(session, messages).await,
-    }
+    let report = session.backend_host.cluster_report().await;
+    Ok(cluster_overview(session, messages, &report.ok_or_else(|| Error::not_found(messages.local_ledger))?))
 }
 
 fn cluster_overview(session: &Session, messages: &Operators, cluster_report: &ClusterReport) -> Html {
@@ -110,19 +103,19 @@ fn render_alerts(
     let problems = cluster_status.diagnoses();
     html! {
         @if cluster_status.reply.nodes.is_empty() && problems.is_empty() {
-            (render_message(MessageSeverity::Warning, &html! { (messages.not_bootstrapped) }))
+            (render_warning(messages.not_bootstrapped))
         } @else if problems.is_empty() && disk_soon.is_none() {
-            (render_message(MessageSeverity::Success, &html! { (messages.healthy) }))
+            (render_success(messages.healthy))
         } @else if problems.is_empty() {
-            (render_message(MessageSeverity::Warning, &html! { (messages.disk_is_filling) }))
+            (render_warning(messages.disk_is_filling))
         } @else {
             h2 { (messages.needs_attention) }
             @for problem in problems.iter().map(|diagnosis| &diagnosis.problem) {
-                (render_message(MessageSeverity::Error, &html! { p { strong { (problem.what) } } p { (problem.help) } }))
+                (render_error(html! { p { strong { (problem.what) } } p { (problem.help) } }))
             }
         }
         @if !cluster_status.plan.is_empty() {
-            (render_message(MessageSeverity::Warning, &html! { (messages.in_progress) ":" ul { @for step in &cluster_status.plan { li { (step) } } } }))
+            (render_warning(html! { (messages.in_progress) ":" ul { @for step in &cluster_status.plan { li { (step) } } } }))
         }
         @if let Some(versions) = cluster_status.version_notice() {
             div.message.careful {
@@ -193,13 +186,4 @@ fn current_metrics<'a>(messages: &'a Operators, cluster_report: &ClusterReport) 
 fn format_us_as_ms(us: u64) -> String {
     let tenths = us.div_ceil(100);
     format!("{}.{}", count(tenths / 10), tenths % 10)
-}
-
-async fn embedded_overview(session: &Session, messages: &Operators) -> Result<Html, Error> {
-    let query = session.query_ledger(|books| Ok((books.day_end_status()?, books.batches(None)?)));
-    let (day, files) = query.await?;
-    let is_open = |entry: &&BatchEntry| !matches!(entry.state, BatchState::Done | BatchState::Cancelled);
-    let mut metrics = business_date_metrics(&day);
-    metrics.push((messages.files_open, html! { (files.iter().filter(is_open).count()) }));
-    Ok(html! { p.quiet { (messages.local_ledger) } (render_key_metrics(&metrics)) })
 }

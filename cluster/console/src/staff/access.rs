@@ -5,8 +5,8 @@ use super::proposals::{describe_proposals, list_proposals, now_ms, send_access_r
 use super::show;
 use crate::components::{StatusColour, render_badge, render_tabs};
 use crate::error::Error;
-use crate::i18n::{MessageCatalog, Staff, fill, rejection_field_and_message};
-use crate::layout::{self, MessageSeverity};
+use crate::i18n::{Staff, fill, status_message};
+use crate::layout::{self, render_warning};
 use crate::posted::{PostedForm, redirect_with_flash};
 use crate::session::Session;
 use crate::table::{Cell, ROWS_PER_PAGE, render_cursor_links, render_table};
@@ -25,7 +25,7 @@ pub(super) async fn proposals_page(session: Session) -> PageResult {
     };
     let (mut all, now) = (list_proposals(client).await?, now_ms());
     all.sort_by_key(|view| Reverse((view.proposal.is_open_at(now), view.proposal.id)));
-    let descriptions = describe_proposals(&session, &all).await?;
+    let descriptions = describe_proposals(&session, &all, true).await?;
     let (open, closed): (Vec<_>, Vec<_>) =
         all.iter().zip(&descriptions).partition(|(view, _)| view.proposal.is_open_at(now));
     let body = html! {
@@ -110,7 +110,7 @@ fn render_closed_proposals(messages: &Staff, proposals: &[(&ProposalView, &Html)
             ),
             Cell::text(
                 messages.state,
-                html! { (show::localized_ledger_term(proposal.status_at(now))) @if let Some(reason) = reason { ": " (rejection_field_and_message(reason).1) } },
+                html! { (show::localized_ledger_term(proposal.status_at(now))) @if let Some(reason) = reason { ": " (status_message(reason)) } },
             ),
         ]
     };
@@ -132,9 +132,13 @@ pub(super) async fn decide_proposal(Path((id, verb)): Path<(u64, String)>, form:
         ),
         _ => return Err(Error::page_not_found()),
     };
-    let AccessReply::Done { .. } = send_access_request(client, &request).await? else {
-        return Err(Error::service_unavailable(messages.unexpected_response));
-    };
+    if let Err(mut error) = send_access_request(client, &request).await {
+        let decided = list_proposals(client).await.into_iter().flatten().find(|view| view.proposal.id == id);
+        if let Some(status) = decided.as_ref().and_then(|view| view.proposal.rejection_reason()) {
+            error.message = fill!(messages.proposal_rejected, id, reason = status_message(status));
+        }
+        return Err(error);
+    }
     Ok(redirect_with_flash(session, &format!("/console/proposals#{id}"), &fill!(done, id)))
 }
 
@@ -191,7 +195,7 @@ pub(super) async fn audit_page(session: Session) -> PageResult {
         }
         p.quiet { (messages.audit_help) }
         @if !unresponsive.is_empty() {
-            (layout::render_message(MessageSeverity::Warning, &html! {
+            (render_warning(html! {
                 (messages.audit_unresponsive)
                 ul { @for (node, reason) in &unresponsive { li { (session.messages().operator_pages.node) " " (node) ": " (reason) } } }
             }))
@@ -217,14 +221,16 @@ fn audit_table(messages: &Staff, lines: &[AuditEntry]) -> Html {
             }
             (false, _) => render_badge(StatusColour::Warning, messages.audit_unknown),
         };
-        let reason = MessageCatalog::current().language.message_for_code("status", &entry.rejection_reason);
+        let reason = Some(&entry.rejection_reason)
+            .filter(|status| is_answered && !status.is_empty())
+            .map(|status| status_message(status));
         [
-            Cell::text(messages.when, show::render_date_cell(at)),
+            Cell::date(messages.when, at),
             Cell::text(messages.user, &entry.principal),
             Cell::text(messages.operation, show::localized_ledger_term(&entry.operation)),
             Cell::text(messages.about, show::message_with_customer_names(&entry.subject)),
             Cell::text(messages.outcome, outcome),
-            Cell::text(messages.audit_reason, reason.unwrap_or(&entry.rejection_reason)),
+            Cell::text(messages.audit_reason, reason.as_ref().unwrap_or(&entry.rejection_reason)),
             Cell::text(messages.node, entry.node),
         ]
     };

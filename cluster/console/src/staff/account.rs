@@ -1,22 +1,20 @@
 //! The account page: balance, balance history, statement, pending transfers and payment forms.
 
 use super::agreements::{self, AccountAgreements, AccountContext};
-use super::cash;
-use super::deposit_products;
-use super::forms::{FormFieldKind, FormInput, PageResult};
-use super::payment_forms::{render_payment_form, render_reserve_funds_form};
-use super::show::format_timestamp;
-use super::show::{self, parse_path_id};
-use super::{proposals, standing};
+use super::forms::{FormInput, PageResult};
+use super::payment_forms::render_payment_form;
+use super::show::{self, format_timestamp, parse_path_id};
+use super::{cash, deposit_products, proposals, standing};
 use crate::charts::{self, Chart, Series};
 use crate::components::{StatusColour, render_badge, render_toolbar};
 use crate::error::Error;
 use crate::i18n::{Staff, fill};
-use crate::layout::{self, MessageSeverity, render_key_metrics};
+use crate::layout::{self, render_error, render_key_metrics};
 use crate::session::Session;
 use crate::table::{Cell, render_cursor_links, render_table};
 use axum::extract::Path;
 use fen_access::role::Permission;
+use fen_book::clearing::is_clearing;
 use fen_book::{
     Account, AccountFlags, AccountId, AccountWithReservations, Balances, Transfer, TransferFlags, TransferId,
 };
@@ -62,13 +60,10 @@ struct AccountView {
 /// The user who opened an account, and the requesters of its entries.
 type OpenerAndRequesters = (Option<String>, Vec<Option<String>>);
 
-/// Fetches an account's pending transfers. They are `None` if a shard is unavailable or takes too long, so that a
+/// Fetches reservations with their real parties. They are `None` if a shard is unavailable or takes too long, so that a
 /// counterparty's shard does not block the page.
-async fn load_reservations(
-    session: &Session,
-    position: &AccountWithReservations,
-) -> Result<Vec<Option<Transfer>>, Error> {
-    let ids: Vec<TransferId> = position.pendings.iter().map(|pending| pending.id).collect();
+async fn load_reservations(session: &Session, ids: Vec<TransferId>) -> Result<Vec<Option<Transfer>>, Error> {
+    let missing = vec![None; ids.len()];
     if ids.is_empty() {
         return Ok(Vec::new());
     }
@@ -77,7 +72,7 @@ async fn load_reservations(
         result => result.map(Some),
     });
     let found = tokio::time::timeout(RESERVATION_LOOKUP_TIMEOUT, lookup).await.unwrap_or(Ok(None))?;
-    Ok(found.unwrap_or_else(|| vec![None; position.pendings.len()]))
+    Ok(found.unwrap_or(missing))
 }
 
 /// Fetches all data for the page concurrently, because in a cluster each query is a round trip to another
@@ -99,13 +94,24 @@ async fn load_account_view(session: &Session, account: AccountId) -> Result<Opti
         session.query_ledger(move |connection| AccountAgreements::load(connection, account)),
         session.query_ledger(move |connection| Ok(connection.day_end_status()?.business_date)),
     )?;
-    let Some((mut account_position, (statement, next_page_cursor))) = account_state.zip(statement_page)
+    let Some((mut account_position, (mut statement, next_page_cursor))) = account_state.zip(statement_page)
     else {
         return Ok(None);
     };
     // Reservations of nothing only close accounts, and the bank's side has one for each.
     account_position.pendings.retain(|pending| !pending.amount.is_zero());
-    let reservations = load_reservations(session, &account_position).await?;
+    let reservations =
+        load_reservations(session, account_position.pendings.iter().map(|pending| pending.id).collect())
+            .await?;
+    // The payer's shard has a reservation for another shard's customer against a clearing account.
+    let is_masked = |line: &&mut StatementLine| is_clearing(line.transfer.credit_account_id);
+    let masked: Vec<&mut Transfer> =
+        statement.lines.iter_mut().filter(is_masked).map(|line| &mut line.transfer).collect();
+    let ids = masked.iter().map(|sent| if sent.pending_id.is_zero() { sent.id } else { sent.pending_id });
+    for (found, sent) in load_reservations(session, ids.collect()).await?.into_iter().zip(masked) {
+        let found = found.filter(|found| found.debit_account_id == account);
+        sent.credit_account_id = found.map_or(sent.credit_account_id, |found| found.credit_account_id);
+    }
     let latest_entries = latest_entries.map_or_default(|(statement, _)| statement.lines);
     Ok(Some(AccountView {
         account_position,
@@ -154,14 +160,11 @@ pub(super) async fn account_page(session: Session, Path(account_param): Path<Str
             connection, account, &lines
         ))
     );
-    let lookup = lookup.ok();
-    let callers =
-        lookup.as_ref().and_then(|lookup| lookup.value_with_age.as_ref()).map(|(callers, _)| &**callers);
-    let refresh = lookup.as_ref().filter(|lookup| lookup.is_refreshing).map(|_| "soon");
+    let (callers, refresh) = (lookup.value(), lookup.refresh());
     let (entries, waiting, instructions) = tokio::join!(
         render_statement(&session, &view, &cash, callers),
         proposals::render_waiting_payments(&session, account),
-        standing::active_instructions(&session, account)
+        standing::render_instructions(&session, account)
     );
     let entries = entries?;
     let holder = customer::customer_number(account.get());
@@ -192,14 +195,17 @@ pub(super) async fn account_page(session: Session, Path(account_param): Path<Str
         @if !context.flags.contains(AccountFlags::CLOSED) { (render_payment_forms(&session, &view.account_position, &cash)) }
         (agreements::render_agreement_forms(&session, &context))
     })) }
-    (waiting)
+    @if cash.is_empty() && !is_cash_missing && session.has_permission(Permission::Pay) {
+            p.quiet { (session.messages().customer_pages.no_bank_account) }
+        }
+        (waiting)
     (balance_chart(strings, &view))
     (render_reservations(&session, &view))
-    (standing::instructions_table(&session, &instructions))
+    (instructions)
     (agreements::render(&session, &context))
     h2 { (strings.statement) }
-    (period_form(&session))
-    @for error in &view.statement.faults { (layout::render_message(MessageSeverity::Error, &html! { p { (error) } })) }
+    (show::render_period_form(&session, None))
+    @for error in &view.statement.faults { (render_error(error)) }
     div #entries data-live=[refresh] { (entries) }
     (render_cursor_links(&session, view.next_page_cursor.as_deref()))
     (render_toolbar(&statement_download_links(&session, &account_param)))
@@ -296,11 +302,11 @@ fn render_payment_forms(session: &Session, position: &AccountWithReservations, c
     let is_internal = !position.account.flags.contains(AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS);
     html! {
         @if session.has_permission(Permission::Pay) {
-            (layout::render_action(strings.pay, &render_payment_form(session, &account, ledger, FormInput::default())))
+            (layout::render_action(strings.pay, &render_payment_form(session, &account, ledger, false, FormInput::default())))
             @for direction in ["in", "out"] { @if !cash.is_empty() && !is_internal {
                 (layout::render_action(cash::cash_form_title(session, direction), &cash::render_cash_form(session, &account, ledger, direction, cash, FormInput::default())))
             } }
-            (layout::render_action(strings.reserve, &render_reserve_funds_form(session, &account, ledger, FormInput::default())))
+            (layout::render_action(strings.reserve, &render_payment_form(session, &account, ledger, true, FormInput::default())))
         }
         @if standing::may_create_standing_instructions(session) {
             (layout::render_action(session.messages().customer_pages.standing_new, &standing::render_standing_order_form(session, &account, ledger, FormInput::default())))
@@ -342,17 +348,6 @@ fn render_reservations(session: &Session, view: &AccountView) -> Html {
         ]
     });
     html! { h2 { (strings.reservations) } (render_table(rows)) }
-}
-
-fn period_form(session: &Session) -> Html {
-    let strings = &session.messages().staff_pages;
-    html! {
-        form method="get" action=(session.request_path) {
-            (FormInput::default().render_optional_field(strings.from_day, "from", FormFieldKind::Date, session.parameter("from")))
-            (FormInput::default().render_optional_field(strings.to_day, "to", FormFieldKind::Date, session.parameter("to")))
-            button.plain { (strings.show) }
-        }
-    }
 }
 
 /// Returns the download links for the displayed period.

@@ -1,21 +1,18 @@
 //! The general ledger: financial statements, the daily journal and manual journal vouchers.
 //!
-//! Account names come from the bank's chart of accounts; see [`BankSettings`].
+//! Account names come from the bank's chart of accounts; see [`BankSettings`](crate::bank_settings::BankSettings).
 
 mod statements;
 mod vouchers;
 
 use super::show;
-use crate::bank_settings::BankSettings;
-use crate::i18n::MessageCatalog;
-use crate::layout::{self, MessageSeverity};
-use crate::session::ConsoleState;
+use crate::error::Error;
+use crate::layout;
+use crate::session::{ConsoleState, Session};
 use axum::Router;
 use axum::routing::{get, post};
-use fen_accounting::{AccountingError, Chart};
-use fen_connection::ConnectionError;
-use maud::{Html, html};
-use std::sync::Arc;
+use fen_terms::Day;
+use maud::html;
 
 pub(super) fn routes() -> Router<ConsoleState> {
     Router::new()
@@ -26,30 +23,9 @@ pub(super) fn routes() -> Router<ConsoleState> {
         .route("/console/vouchers/{voucher}/reverse", post(vouchers::reverse_voucher))
 }
 
-/// Returns the chart of accounts, or a notice that explains how to provide one.
-fn chart_of_accounts_or_notice() -> Result<Arc<Chart>, Html> {
-    BankSettings::current().chart_of_accounts.clone().ok_or_else(|| {
-        let notice = html! { p { (MessageCatalog::current().reports.no_chart) } };
-        html! { (layout::render_message(MessageSeverity::Warning, &notice)) (show::render_settings_errors()) }
-    })
-}
-
-/// Separates a failed request to the ledger from a report that cannot be produced, whose reason the page shows.
-fn propagate_connection_error<T>(
-    result: Result<T, AccountingError>,
-) -> Result<Result<T, AccountingError>, ConnectionError> {
-    match result {
-        Err(AccountingError::Ledger(error)) => Err(error),
-        other => Ok(other),
-    }
-}
-
-/// Renders the reason why a report cannot be produced.
-fn render_accounting_error(error: &AccountingError) -> Html {
-    let language = MessageCatalog::current().language;
-    let text = match error {
-        AccountingError::Rejected { message, .. } => message.render(language, str::to_owned),
-        AccountingError::Ledger(_) | AccountingError::Corrupt(_) => error.to_string(),
-    };
-    layout::render_message(MessageSeverity::Error, &html! { p role="alert" { (text) } })
+/// Returns the business date, or else a page with this title that explains how the bank gets one.
+async fn require_business_date(session: &Session, title: &str) -> Result<Day, Error> {
+    let notice =
+        || layout::render_page(session, title, &html! { p { (session.messages().reports.not_set_up) } });
+    show::fetch_business_date(session).await?.ok_or_else(|| Error::interruption(notice()))
 }

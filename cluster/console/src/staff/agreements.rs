@@ -1,11 +1,11 @@
 //! An account's agreements and state: interest, overdraft limit, spending rule, holds, blocking and closure.
 
 use super::forms::{
-    ActionError, Done, FormError, FormFieldKind, FormInput, PageResult, rejected_page, require_account,
-    run_setting_form,
+    Done, FormFieldKind, FormInput, PageResult, rejected_page, require_account, run_setting_form,
 };
 use super::show::{self, parse_path_id};
 use super::{cash, deposit_products, details, fields};
+use crate::error::Error;
 use crate::i18n::{MessageCatalog, Staff, fill};
 use crate::layout::{self, render_key_metrics};
 use crate::named::Named;
@@ -18,12 +18,14 @@ use fen_book::agreement::command::AgreementAction;
 use fen_book::customer::CustomerState;
 use fen_book::restriction::rule::SpendingRule;
 use fen_book::{Account, AccountFlags, AccountId, Amount, Code, Transfer, TransferFlags};
-use fen_connection::{Connection, ConnectionError};
+use fen_connection::{Connection, ConnectionError, report_query};
 use fen_json::agreement_reply::DepositProductResponse;
-use fen_terms::shown::{money, unsigned_money};
+use fen_terms::shown::{currency, money, unsigned_money};
 use fen_workflows::agreement::{self, DepositResponse, HoldResponse, RuleResponse, SpendingRestrictions};
 use fen_workflows::customer::{self, RecordChange, RecordChangeError};
-use fen_workflows::formatting::{format_amount_for_input, format_id, format_reference, parse_id};
+use fen_workflows::formatting::{
+    format_amount_for_input, format_balance, format_id, format_reference, parse_id,
+};
 use fen_workflows::order::{self, CommandOutcome, short_number_from_id};
 use fen_workflows::payment;
 use maud::{Html, html};
@@ -32,15 +34,23 @@ use maud::{Html, html};
 pub(super) struct AccountAgreements {
     pub(super) deposit: Option<DepositResponse>,
     pub(super) spending_restrictions: SpendingRestrictions,
+    /// The loans that the account guarantees. Each has a hold with its id as the reference.
+    guaranteed_loans: Vec<u128>,
 }
 
 impl AccountAgreements {
     pub(super) fn load(connection: &dyn Connection, account: AccountId) -> Result<Self, ConnectionError> {
-        let (deposit, spending_restrictions) = (
-            agreement::latest_deposit(connection, account)?,
-            agreement::spending_restrictions(connection, account)?,
-        );
-        Ok(Self { deposit, spending_restrictions })
+        let spending_restrictions = agreement::spending_restrictions(connection, account)?;
+        // Without this lookup the ledger still rejects the release.
+        let security = (!spending_restrictions.holds.is_empty())
+            .then(|| connection.run_report(report_query::AccountSecurity(account)).ok()?.pop()?);
+        let guarantees = security.flatten().into_iter().flat_map(|security| security.guarantees);
+        let guaranteed_loans = guarantees.map(|guarantee| guarantee.loan_id.0).collect();
+        Ok(Self {
+            deposit: agreement::latest_deposit(connection, account)?,
+            spending_restrictions,
+            guaranteed_loans,
+        })
     }
 
     fn is_earning_interest(&self) -> bool {
@@ -178,7 +188,7 @@ fn product_field(strings: &Staff, context: &AccountContext<'_>, input: FormInput
         strings.choose,
     );
     if choices.is_empty() {
-        return input.render_required_field(strings.product, "product_id", FormFieldKind::Id, "");
+        return input.render_required_field(strings.product, "product_id", FormFieldKind::Text, "");
     }
     input.render_select(strings.product, "product_id", &choices, "")
 }
@@ -207,7 +217,7 @@ fn render_spending_rule_fields(strings: &Staff, context: &AccountContext<'_>, in
             &text(|rule| rule.payments_max.map(|maximum| maximum.to_string()))))
         (input.render_optional_field(strings.first_day, "from", FormFieldKind::Date, &text(|rule| rule.from.clone())))
         (input.render_optional_field(strings.last_day, "until", FormFieldKind::Date, &text(|rule| rule.until.clone())))
-        (input.render_optional_field(strings.remainder_account, "rest_to", FormFieldKind::Id, &text(|rule| rule.rest_to.clone())))
+        (input.render_optional_field(strings.remainder_account, "rest_to", FormFieldKind::Text, &text(|rule| rule.rest_to.clone())))
     }
 }
 
@@ -266,8 +276,7 @@ fn render_spending_rule(strings: &Staff, ledger: u32, rule: &RuleResponse) -> Ht
         rule.payments_max.map(|maximum| (strings.payments_max, html! { (maximum) })),
         rule.until.as_ref().map(|day| (strings.last_day, html! { (day) })),
     ];
-    let payee =
-        |payee: &String| show::account_with_holder(AccountId::new(parse_id(payee).unwrap_or_default()));
+    let payee = |payee: &String| show::account_with_holder(show::account_id(payee));
     html! {
         h2 { (strings.spending_rule) }
         (render_key_metrics(&sums.into_iter().flatten().collect::<Vec<_>>()))
@@ -287,30 +296,35 @@ fn render_spending_rule(strings: &Staff, ledger: u32, rule: &RuleResponse) -> Ht
 fn render_holds(session: &Session, context: &AccountContext<'_>, holds: &[HoldResponse]) -> Html {
     let strings = &session.messages().staff_pages;
     let row = |hold: &HoldResponse| {
-        let amount = hold
-            .held_minor_units()
-            .map(|minor| money(context.ledger, i128::try_from(minor).unwrap_or(i128::MAX)));
+        let amount = hold.held_minor_units().map(|minor| unsigned_money(context.ledger, minor));
+        let reference = parse_id(&hold.reference).unwrap_or_default();
         let release = html! {
             input type="hidden" name="reference" value=(hold.reference);
             button.plain { (strings.release_hold) }
         };
         [
-            Cell::text(strings.reference, format_reference(parse_id(&hold.reference).unwrap_or_default())),
+            Cell::text(strings.reference, format_reference(reference)),
             Cell::number(strings.amount, amount.unwrap_or_else(|| strings.everything.to_owned())),
             Cell::text(
                 strings.action,
-                html! { @if session.has_permission(Permission::Lend) { (layout::render_post_form(session, &form_action_url(context.account, AgreementForm::ReleaseHold), &release)) } },
+                html! {
+                    @if context.agreements.guaranteed_loans.contains(&reference) {
+                        a href={ "/console/loans/" (format_id(reference)) "/security" } { (fill!(session.messages().loan_servicing.security_of, loan = format_id(reference))) }
+                    } @else if session.has_permission(Permission::Lend) {
+                        (layout::render_post_form(session, &form_action_url(context.account, AgreementForm::ReleaseHold), &release))
+                    }
+                },
             ),
         ]
     };
     html! { h2 { (strings.holds) } (render_table(holds.iter().map(row))) }
 }
 
-fn parse_spending_rule(form: &PostedForm, ledger: u32) -> Result<SpendingRule, FormError> {
+fn parse_spending_rule(form: &PostedForm, ledger: u32) -> Result<SpendingRule, Error> {
     Ok(SpendingRule {
         payments_max: form.optional("payments_max", PostedForm::count)?,
         payees: form.list("payees", fields::parse_id, AccountId::new)?,
-        payee_codes: form.list("payee_codes", fields::parse_count, Code::new)?,
+        payee_codes: form.list("payee_codes", crate::posted::parse_count, Code::new)?,
         payment_max: form.optional_amount("payment_max", ledger)?,
         day_max: form.optional_amount("day_max", ledger)?,
         total_max: form.optional_amount("total_max", ledger)?,
@@ -320,30 +334,30 @@ fn parse_spending_rule(form: &PostedForm, ledger: u32) -> Result<SpendingRule, F
     })
 }
 
-fn set_customer_state(books: &dyn Connection, form: &PostedForm, account: u128) -> Result<(), ActionError> {
+fn set_customer_state(books: &dyn Connection, form: &PostedForm, account: u128) -> Result<(), Error> {
     let state = Some(form.choice("state", CustomerState::ALL, CustomerState::name)?);
     let accounts = customer::customer_accounts(books, customer::customer_number(account))?;
     RecordChange { state, ..RecordChange::default() }.apply(books, &accounts).map_err(|error| match error {
-        RecordChangeError::Unsettled(obligation) => details::obligation_error(&obligation).into(),
-        RecordChangeError::Rejected(outcome) => FormError::for_status(&outcome.status).into(),
+        RecordChangeError::Unsettled(obligation) => details::obligation_error(&obligation),
+        RecordChangeError::Rejected(outcome) => Error::for_status(&outcome.status),
         RecordChangeError::Read(error) => error.into(),
         RecordChangeError::Command(error) => error.into(),
         RecordChangeError::NoAccount
         | RecordChangeError::SeveralCurrencies
-        | RecordChangeError::InvalidAmount { .. } => FormError::for_field("", error.to_string()).into(),
+        | RecordChangeError::InvalidAmount { .. } => Error::for_field("", error.to_string()),
     })
 }
 
-fn close_account(books: &dyn Connection, id: u128, account: &Account) -> Result<CommandOutcome, ActionError> {
+fn close_account(books: &dyn Connection, id: u128, account: &Account) -> Result<CommandOutcome, Error> {
     let own = cash::internal_accounts(books)?.into_iter().find(|own| own.ledger == account.ledger);
-    let own = own
-        .ok_or_else(|| FormError::for_field("", MessageCatalog::current().customer_pages.no_bank_account))?;
-    Ok(payment::close_account(books, id, account, own.id)?
-        .map_err(|unsettled| details::obligation_error(&unsettled))?)
+    let own =
+        own.ok_or_else(|| Error::for_field("", MessageCatalog::current().customer_pages.no_bank_account))?;
+    payment::close_account(books, id, account, own.id)?
+        .map_err(|unsettled| details::obligation_error(&unsettled))
 }
 
 /// Releases the reservation that closed an account.
-fn reopen_account(books: &dyn Connection, account: AccountId) -> Result<CommandOutcome, ActionError> {
+fn reopen_account(books: &dyn Connection, account: AccountId) -> Result<CommandOutcome, Error> {
     let pendings = books.account_position(account)?.into_iter().flat_map(|position| position.pendings);
     let closes = |transfer: &Transfer| {
         (transfer.debit_account_id == account && transfer.flags.contains(TransferFlags::CLOSING_DEBIT))
@@ -352,7 +366,7 @@ fn reopen_account(books: &dyn Connection, account: AccountId) -> Result<CommandO
     };
     let closure =
         books.transfers(pendings.map(|pending| pending.id).collect())?.into_iter().flatten().find(closes);
-    let closure = closure.ok_or_else(|| FormError::for_status("pending_transfer_already_voided"))?;
+    let closure = closure.ok_or_else(|| Error::for_status("pending_transfer_already_voided"))?;
     Ok(order::post_transfers(books, &[payment::build_void_transfer(closure.id.get()).1])?)
 }
 
@@ -363,12 +377,11 @@ fn submit(
     kind: AgreementForm,
     account: u128,
     done: Done,
-) -> Result<Done, ActionError> {
+) -> Result<Done, Error> {
     let found = require_account(books, account, "")?;
     let ledger = found.ledger.get();
     let on = || form.optional("on", PostedForm::date);
-    let change =
-        |action| -> Result<_, ActionError> { Ok(order::change_agreement(books, account, on()?, action)?) };
+    let change = |action| -> Result<_, Error> { Ok(order::change_agreement(books, account, on()?, action)?) };
     let outcome = match kind {
         AgreementForm::SetCustomerState => return set_customer_state(books, form, account).map(|()| done),
         AgreementForm::CloseAccount => close_account(books, form.id()?, &found)?,
@@ -414,9 +427,9 @@ pub(super) async fn handle_agreement_form(
         let message = fill!(strings.agreement_done, chosen = title, account = show::name(number));
         submit(books, form, chosen, number, Done { page, message })
     });
-    let error = match result.await? {
+    let error = match result.await {
         Ok(page) => return Ok(page),
-        Err(error) => error,
+        Err(error) => error.into_form_rejection()?,
     };
     let id = AccountId::new(number);
     let lookup = session
@@ -427,8 +440,27 @@ pub(super) async fn handle_agreement_form(
     let deposit_products = &deposit_products::cached_deposit_products(session).await;
     let context =
         AccountContext { account: &account, ledger, flags, overdraft_limit, agreements, deposit_products };
-    let holder = show::render_holder_and_balance(session, number).await;
-    Ok(rejected_page(&posted, title, &back, &error, |input| {
+    let holder = render_spending_position(session, number).await;
+    rejected_page(&posted, title, &back, error, |input| {
         html! { (holder) (render_agreement_form(session, &context, chosen, input)) }
-    }))
+    })
+}
+
+/// Renders what an account may spend, for the page of a rejected form. Empty if the account cannot be read.
+pub(super) async fn render_spending_position(session: &Session, number: u128) -> Html {
+    let (strings, id) = (&session.messages().staff_pages, AccountId::new(number));
+    let found = session.query_ledger(move |books| {
+        Ok((books.account_position(id)?, agreement::spending_restrictions(books, id)?))
+    });
+    let Ok((Some(position), restrictions)) = found.await else { return html! {} };
+    let (account, ledger) = (&position.account, position.account.ledger.get());
+    html! {
+        p {
+            (show::account_with_holder(id)) ": " (strings.balance) " " b { (format_balance(account)) " " (currency(ledger)) }
+            @if account.flags.contains(AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS) {
+                " · " (strings.available) " " b { (show::money(ledger, restrictions.available_amount(&position))) }
+            }
+        }
+        @if let Some(rule) = &restrictions.rule { (render_spending_rule(strings, ledger, rule)) }
+    }
 }

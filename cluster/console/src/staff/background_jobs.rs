@@ -4,7 +4,7 @@
 //! stopped. A stopped file resumes when a user requests it again, on this node or another.
 
 use crate::session::Session;
-use fen_api::ClusterConnection;
+use fen_api::{Client, ClusterConnection};
 use fen_book::BusinessDate;
 use fen_book::payment_files::BatchEntry;
 use fen_connection::Connection;
@@ -77,13 +77,12 @@ pub(super) fn lock_file_registration() -> MutexGuard<'static, ()> {
 }
 
 /// Returns a connection for jobs of many commands, each of which completes before the next starts.
-fn sequential_connection(session: &Session) -> Arc<dyn Connection> {
-    match &session.cluster_client {
-        Some(client) => Arc::new(
-            ClusterConnection::from_client(Handle::current(), client.clone()).with_sequential_commands(),
-        ),
-        None => session.ledger_connection.clone(),
-    }
+pub(super) fn sequential_connection(
+    cluster: Option<&Client>,
+    books: &Arc<dyn Connection>,
+) -> Arc<dyn Connection> {
+    let Some(client) = cluster else { return books.clone() };
+    Arc::new(ClusterConnection::from_client(Handle::current(), client.clone()).with_sequential_commands())
 }
 
 impl BackgroundJobs {
@@ -104,7 +103,8 @@ impl BackgroundJobs {
 
     /// Executes the due items of a file, unless a job for it is already running.
     pub(super) fn start_file_job(&self, session: &Session, directory: PathBuf, entry: BatchEntry) {
-        let (connection, jobs, key) = (sequential_connection(session), self.clone(), entry.file.key);
+        let connection = sequential_connection(session.cluster_client.as_ref(), &session.ledger_connection);
+        let (jobs, key) = (self.clone(), entry.file.key);
         let (sums, user, customers) =
             (session.memory.totals.clone(), session.principal.clone(), session.customer_file.clone());
         if lock_ignoring_poison(&self.0.payment_file_jobs).insert(key, JobState::Running)
@@ -133,7 +133,8 @@ impl BackgroundJobs {
         import_rules: PaymentFileRules,
         last_date_to_close: BusinessDate,
     ) -> bool {
-        let (connection, jobs) = (sequential_connection(session), self.clone());
+        let connection = sequential_connection(session.cluster_client.as_ref(), &session.ledger_connection);
+        let jobs = self.clone();
         let (sums, user, customers) =
             (session.memory.totals.clone(), session.principal.clone(), session.customer_file.clone());
         let job = DayEndJob {

@@ -1,22 +1,21 @@
 //! The schedule calculator. It shows the loan that the ledger would open, under a product or on freely chosen terms.
 
-use super::forms::{FormError, PageResult};
-use super::loan::render_instalments;
-use super::loan_view::LoanWithCurrency;
+use super::forms::PageResult;
+use super::loan_view::{LoanWithCurrency, render_instalments};
 use super::products::load_product;
 use super::show;
 use crate::charts::{self, Chart, Series};
+use crate::error::Error;
 use crate::i18n::{MessageCatalog, Staff, fill};
-use crate::layout::{self, MessageSeverity, render_key_metrics};
+use crate::layout::{self, render_error, render_key_metrics};
 use crate::session::Session;
 use fen_book::loan::product::{Product, SpecifiedTerms};
-use fen_json::FieldError;
 use fen_json::product_values::read_product;
 use fen_terms::shown::{currency, money};
 use fen_terms::{Accrual, Amortisation, Currency, Day, DayCount, InterestMethod, Rate, RateBasis};
+use fen_workflows::calendar;
 use fen_workflows::formatting::{example_amount, format_amount_for_input, parse_grouped_amount};
 use fen_workflows::loan::{InstalmentView, simulate_loan};
-use fen_workflows::{calendar, input};
 use maud::{Html, html};
 use serde_json::json;
 
@@ -79,42 +78,40 @@ fn initial_fields(staff: &Staff, product: Option<&Product>, today: &str) -> Vec<
     fields
 }
 
-fn calculate(fields: &[Field], product: Option<Product>) -> Result<LoanWithCurrency, FormError> {
+fn calculate(fields: &[Field], product: Option<Product>) -> Result<LoanWithCurrency, Error> {
     let staff = &MessageCatalog::current().staff_pages;
     let text =
         |name: &str| fields.iter().find(|field| field.name == name).map_or("", |field| field.value.as_str());
     let given = |name: &str| Some(text(name)).filter(|text| !text.is_empty());
-    let day =
-        |name: &str| Day::parse(text(name)).ok_or_else(|| FormError::for_field(name, staff.invalid_date));
-    let invalid = |error: FieldError| FormError::for_field(&error.field, error.reason);
+    let day = |name: &str| Day::parse(text(name)).ok_or_else(|| Error::for_field(name, staff.invalid_date));
+
     let free_product = || {
         let currency = Currency::from_code(&text("currency").to_uppercase());
-        let currency = currency.ok_or_else(|| FormError::for_field("currency", staff.invalid_currency))?;
+        let currency = currency.ok_or_else(|| Error::for_field("currency", staff.invalid_currency))?;
         let terms = json!({
             "id": "1", "ledger": currency.number(), "period": {"unit": text("unit"), "every": text("every")},
             "amortisation": text("amortisation"), "interest": text("interest"),
             "interest_accrual": text("interest_accrual"), "day_count": text("day_count"),
         });
-        read_product(&terms).map_err(invalid)
+        read_product(&terms).map_err(Error::from)
     };
     let product = product.map_or_else(free_product, Ok)?;
     let ledger = product.ledger.get();
     let amount = parse_grouped_amount(text("principal"), ledger).ok_or_else(|| {
         let (currency, example) = (currency(ledger), example_amount(ledger));
-        FormError::for_field("principal", fill!(staff.invalid_amount, currency, example))
+        Error::for_field("principal", fill!(staff.invalid_amount, currency, example))
     })?;
-    let percent =
-        given("rate").map(|rate| input::parse_percent_field("rate", rate)).transpose().map_err(invalid)?;
+    let percent = given("rate").map(|rate| super::fields::parse_percent(rate, "rate")).transpose()?;
     let terms = SpecifiedTerms {
         rate: percent.map(if text("rate_per") == "day" { Rate::daily } else { Rate::annual }),
         periods: given("periods")
-            .map(|periods| super::fields::parse_count(periods, "periods"))
+            .map(|periods| crate::posted::parse_count(periods, "periods"))
             .transpose()?,
         first_due_on: given("first_due_on").map(|_| day("first_due_on")).transpose()?,
         ..SpecifiedTerms::default()
     };
     let loan = simulate_loan(product, terms, amount, day("disbursed_on")?)
-        .map_err(|rejected| FormError::for_status(rejected.status))?;
+        .map_err(|rejected| Error::for_status(rejected.status))?;
     Ok(LoanWithCurrency { loan, ledger })
 }
 
@@ -140,10 +137,9 @@ pub(super) async fn calculator_page(session: Session) -> PageResult {
         }
         @match &result {
             Ok(view) => (render_schedule(staff, view)),
-            Err(error) => (layout::render_message(MessageSeverity::Error, &html! { p role="alert" {
-                @if let Some(field) = fields.iter().find(|field| field.name == error.field) { b { (field.label) } ": " }
-                (error.message)
-            } })),
+            Err(error) => (render_error(html! { p {
+                @if let Some(field) = fields.iter().find(|field| error.is_about(field.name)) { b { (field.label) } ": " }
+                (error.message) } (layout::render_detail(&error.detail)) })),
         }
     };
     Ok(layout::page(&session, staff.calculator, &body))
@@ -174,12 +170,12 @@ fn render_schedule(staff: &Staff, view: &LoanWithCurrency) -> Html {
     let (labels, owed) = (rows.iter().map(|row| row.due_on.clone()).collect::<Vec<_>>(), view.loan.balances);
     html! {
         (render_key_metrics(&[
-            (staff.total, html! { (money(ledger, owed.total().0)) " " small { (currency(ledger)) } }),
+            (staff.total, show::render_amount(ledger, owed.total().0)),
             (staff.interest, html! { (money(ledger, owed.interest.0)) }),
             (staff.annual_cost, html! { @if let Some(cost) = &view.loan.annual_cost { (cost) " %" } @else { "-" } }),
         ]))
         (charts::render_stacked_chart(&Chart { title: staff.each_instalment, x_axis_labels: &labels, series: &series,
             format_value: &|value| money(ledger, value), page_shows_values: true }))
-        (render_instalments(staff, view))
+        (render_instalments(&view.loan, ledger))
     }
 }

@@ -1,10 +1,10 @@
 //! The bank's own accounts, and cash deposits and withdrawals, which are payments to or from one of them.
 
-use super::forms::{ActionError, Done, FormFieldKind, FormInput, PageResult, rejected_page, run_action};
+use super::forms::{Done, FormFieldKind, FormInput, PageResult, rejected_page, run_action};
 use super::picker::unambiguous_text;
 use super::show;
 use crate::bank_settings::BankSettings;
-use crate::i18n::{MessageCatalog, fill};
+use crate::i18n::fill;
 use crate::layout;
 use crate::posted::{PostedForm, redirect_with_flash};
 use crate::session::Session;
@@ -12,13 +12,13 @@ use crate::sum_cache::FreshnessPolicy;
 use crate::table::{Cell, render_cut_notice, render_table};
 use fen_access::role::Permission;
 use fen_book::clearing::is_clearing;
-use fen_book::microfinance::CASH_ACCOUNT_CODE;
-use fen_book::{Account, AccountFlags, AccountId, Code, LedgerCode, Transfer, TransferFlags};
+use fen_book::{Account, AccountFlags, AccountId, Code, LedgerCode, Transfer};
 use fen_connection::{Connection, ConnectionError};
-use fen_ledger::{AccountSearch, Direction, EntryKind, Period};
+use fen_ledger::{AccountSearch, Direction, Period};
 use fen_terms::shown::currency;
 use fen_workflows::formatting::format_id;
 use fen_workflows::order::open_account;
+use fen_workflows::state::cash_movement;
 use maud::{Html, html};
 use std::time::Duration;
 
@@ -79,14 +79,8 @@ pub(super) fn render_counterparty(party: AccountId, own: &[Account]) -> Html {
 
 /// Describes a transfer. A payment from or to the cash among the bank's `own` accounts is a deposit or a withdrawal.
 pub(super) fn describe_transfer(transfer: &Transfer, own: &[Account]) -> Html {
-    let strings = &MessageCatalog::current().customer_pages;
-    let is_payment = EntryKind::of(transfer) == EntryKind::Payment && transfer.flags == TransferFlags::NONE;
-    let code = |id| own.iter().find(|account| account.id == id).map(|account| account.code.get());
-    match (code(transfer.debit_account_id), code(transfer.credit_account_id)) {
-        (Some(CASH_ACCOUNT_CODE), None) if is_payment => html! { (strings.cash_deposit) },
-        (None, Some(CASH_ACCOUNT_CODE)) if is_payment => html! { (strings.cash_withdrawal) },
-        _ => show::describe_transfer(transfer),
-    }
+    let name = cash_movement(transfer, own).map(show::localized_ledger_term);
+    name.map_or_else(|| show::describe_transfer(transfer), |name| html! { (name) })
 }
 
 pub(super) async fn bank_accounts_page(session: Session) -> PageResult {
@@ -122,7 +116,7 @@ fn render_opening_form(session: &Session, number: &str, input: FormInput<'_>) ->
     }
     let currency = chart.as_ref().map(|chart| chart.currency.to_string());
     let fields = html! {
-        (input.render_required_field(staff.account, "account", FormFieldKind::Id, number))
+        (input.render_required_field(staff.account, "account", FormFieldKind::Text, number))
         @if chart.is_some() { (input.render_select(strings.chart_line, "code", &codes, "")) }
         @else { (input.render_required_field(staff.account_code, "code", FormFieldKind::Integer, "")) }
         (input.render_required_field(staff.currency, "currency", FormFieldKind::Text, &currency.unwrap_or_default()))
@@ -133,18 +127,19 @@ fn render_opening_form(session: &Session, number: &str, input: FormInput<'_>) ->
 
 pub(super) async fn open_bank_account(posted: PostedForm) -> PageResult {
     let (session, staff) = (&posted.session, &posted.session.messages().staff_pages);
-    let result = run_action(&posted, move |books, form| -> Result<Done, ActionError> {
+    let result = run_action(&posted, move |books, form| {
         let (id, code) = (AccountId::new(form.object_id("account")?), Code::new(form.count("code")?));
         let ledger = LedgerCode::new(form.currency("currency")?.number());
         let outcome = open_account(books, Account { id, ledger, code, ..Account::default() }, None)?;
         form.session.memory.totals.clear();
-        Done::of(outcome, BANK_ACCOUNTS_PATH, &fill!(staff.opened, account = show::name(id.get())))
+        let done =
+            Done::of(outcome, BANK_ACCOUNTS_PATH, &fill!(staff.opened, account = show::name(id.get())))?;
+        Ok(redirect_with_flash(&form.session, &done.page, &done.message))
     });
-    Ok(match result.await? {
-        Ok(done) => redirect_with_flash(session, &done.page, &done.message),
-        Err(error) => rejected_page(&posted, staff.open_account, BANK_ACCOUNTS_PATH, &error, |input| {
+    result.await.or_else(|error| {
+        rejected_page(&posted, staff.open_account, BANK_ACCOUNTS_PATH, error, |input| {
             render_opening_form(session, "", input)
-        }),
+        })
     })
 }
 

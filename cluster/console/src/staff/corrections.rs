@@ -1,8 +1,9 @@
 //! Corrects an error of the bank on many loans. The review and the result list the effect on each loan.
 
-use super::forms::{ActionError, FormError, FormFieldKind, FormInput, PageResult, rejected_page, run_action};
+use super::forms::{FormFieldKind, FormInput, PageResult, rejected_page, run_action};
 use super::{fields, review, show};
-use crate::i18n::{MessageCatalog, fill};
+use crate::error::Error;
+use crate::i18n::{MessageCatalog, fill, status_message};
 use crate::layout;
 use crate::named::Named;
 use crate::posted::PostedForm;
@@ -12,10 +13,8 @@ use axum::extract::Path;
 use fen_access::role::Permission;
 use fen_book::{LoanNumber, ProductNumber};
 use fen_connection::Connection;
-use fen_terms::Rate;
 use fen_terms::shown::{currency, money};
 use fen_workflows::correction::{self, CorrectedLoan, Correction, Mistake, Outcome, Selection};
-use fen_workflows::input;
 use fen_workflows::order::short_number_from_id;
 use maud::{Html, html};
 use std::num::NonZeroU64;
@@ -56,23 +55,21 @@ pub(super) async fn corrections_page(session: Session) -> Html {
 }
 
 fn render_form(session: &Session, kind: CorrectionForm, input: FormInput<'_>) -> Html {
-    use FormFieldKind::{Date, Decimal, Id, Integer, Text};
+    use FormFieldKind::{Date, Decimal, Integer, Text};
     let (staff, strings) = (&session.messages().staff_pages, &session.messages().loan_servicing);
     let required = |label, name, kind| input.render_required_field(label, name, kind, "");
     let optional = |label, name, kind| input.render_optional_field(label, name, kind, "");
-    let bases = [("year", staff.a_year), ("day", staff.a_day)]
-        .map(|(name, label)| (name.to_owned(), label.to_owned()));
+
     let fields = html! {
         @match kind {
             CorrectionForm::Rate => {
-                (required(staff.rate_percent, "rate", Decimal))
-                (input.render_select(staff.rate_per, "basis", &bases, "year"))
+                (input.render_rate_fields("year", true))
                 (required(staff.from_day, "on", Date))
             },
             CorrectionForm::Fee => { (required(staff.amount, "amount", Decimal)) (required(staff.day, "on", Date)) },
             CorrectionForm::Payment => {
-                (required(strings.repayment_id, "event", Id))
-                (optional(strings.right_loan, "loan", Id))
+                (required(strings.repayment_id, "event", Text))
+                (optional(strings.right_loan, "loan", Text))
                 (optional(strings.right_date, "on", Date))
             },
             CorrectionForm::Undo => (required(strings.correction_number, "number", Integer)),
@@ -80,7 +77,7 @@ fn render_form(session: &Session, kind: CorrectionForm, input: FormInput<'_>) ->
         @if kind != CorrectionForm::Payment { fieldset {
             legend { (strings.affected_loans) }
             (optional(staff.loans, "loans", Text))
-            (optional(staff.product, "product", Id))
+            (optional(staff.product, "product", Text))
             (optional(session.messages().debt_collection.branch, "branch", Text))
             (optional(strings.disbursed_from, "from", Date))
             (optional(strings.disbursed_to, "to", Date))
@@ -90,14 +87,9 @@ fn render_form(session: &Session, kind: CorrectionForm, input: FormInput<'_>) ->
     layout::render_post_form(session, &format!("{CORRECTIONS_PATH}/{}", kind.name()), &fields)
 }
 
-fn parse_correction(form: &PostedForm, kind: CorrectionForm) -> Result<Correction, ActionError> {
+fn parse_correction(form: &PostedForm, kind: CorrectionForm) -> Result<Correction, Error> {
     let mistake = match kind {
-        CorrectionForm::Rate => {
-            let percent = input::parse_percent_field("rate", form.field_text("rate"))?;
-            let rate =
-                if form.field_text("basis") == "day" { Rate::daily(percent) } else { Rate::annual(percent) };
-            Mistake::Rate { rate, from: form.date("on")? }
-        }
+        CorrectionForm::Rate => Mistake::Rate { rate: form.rate("rate")?, from: form.date("on")? },
         CorrectionForm::Fee => {
             Mistake::Fee { amount: form.field_text("amount").to_owned(), on: form.date("on")? }
         }
@@ -130,7 +122,7 @@ fn render_effects(loans: &[CorrectedLoan]) -> Html {
             Outcome::Posted | Outcome::AlreadyPosted => staff.done.to_owned(),
             Outcome::Proposed(_) => staff.awaits_approval.to_owned(),
             Outcome::Rejected(status) => {
-                format!("{} {}", staff.not_done, FormError::for_status(status).message)
+                format!("{} {}", staff.not_done, status_message(status))
             }
         };
         [
@@ -145,11 +137,11 @@ fn render_effects(loans: &[CorrectedLoan]) -> Html {
 }
 
 /// Has the preview reviewed, posts the correction, and renders its result.
-fn correct(books: &dyn Connection, form: &PostedForm, kind: CorrectionForm) -> Result<Html, ActionError> {
+fn correct(books: &dyn Connection, form: &PostedForm, kind: CorrectionForm) -> Result<Html, Error> {
     let (strings, correction) = (&MessageCatalog::current().loan_servicing, parse_correction(form, kind)?);
     let preview = correction::preview(books, &correction)?;
     if preview.is_empty() {
-        return Err(FormError::for_field("", MessageCatalog::current().debt_collection.none_match).into());
+        return Err(Error::for_field("", MessageCatalog::current().debt_collection.none_match));
     }
     let facts = html! { p.request { b { (kind.title()) } } (render_effects(&preview)) };
     let needs_approval =
@@ -179,10 +171,10 @@ pub(super) async fn submit(Path(name): Path<String>, posted: PostedForm) -> Page
     if let Some(page) = posted.response_if_already_processed(CORRECTIONS_PATH)? {
         return Ok(page);
     }
-    Ok(match run_action(&posted, move |books, form| correct(books, form, kind)).await? {
-        Ok(result) => layout::page(session, kind.title(), &result),
-        Err(error) => rejected_page(&posted, kind.title(), CORRECTIONS_PATH, &error, |input| {
+    let result = run_action(&posted, move |books, form| correct(books, form, kind)).await;
+    result.map(|body| layout::page(session, kind.title(), &body)).or_else(|error| {
+        rejected_page(&posted, kind.title(), CORRECTIONS_PATH, error, |input| {
             render_form(session, kind, input)
-        }),
+        })
     })
 }

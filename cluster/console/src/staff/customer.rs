@@ -1,9 +1,6 @@
 //! The customer page: accounts, loans, and forms to open an account and disburse a loan.
 
-use super::forms::{
-    ActionError, FormError, FormInput, PageResult, check_outcome, confirmation_message, rejected_page,
-    run_action,
-};
+use super::forms::{FormInput, PageResult, check_outcome, confirmation_message, rejected_page, run_action};
 use super::opening_form::render_account_opening_form;
 use super::show::{self, parse_path_id};
 use super::{customer_changes, deposit_products, details, lending, microfinance, products};
@@ -40,12 +37,7 @@ pub(super) async fn customer_page(session: Session, Path(customer_id): Path<Stri
             ))
         })
         .await?;
-    let details = session
-        .query_customer_file(move |file| file.lookup_details(customer_id))
-        .await
-        .ok()
-        .flatten()
-        .flatten();
+    let details = session.customer_details(customer_id).await.ok().flatten();
     if accounts.is_empty() && details.is_none() {
         return Err(Error::not_found(fill!(strings.no_customer, customer = customer_id)));
     }
@@ -88,11 +80,9 @@ fn loan_table(strings: &crate::i18n::Staff, loans: &[(u32, LoanResponse)]) -> Ht
             Cell::text(strings.loan, show::loan_link(LoanNumber(number))),
             Cell::text(strings.product, show::product_link(&loan.product_id)),
             Cell::text(strings.state, show::loan_status_badge(loan)),
-            Cell::text(
+            Cell::date(
                 strings.rate,
-                show::render_date_cell(
-                    show::format_loan_price(loan).split([';', '；']).next().unwrap_or_default(),
-                ),
+                show::format_loan_price(loan).split([';', '；']).next().unwrap_or_default(),
             ),
             Cell::number(strings.drawn, money(loan.drawn.0)),
             Cell::number(strings.principal_owed, money(loan.balances.principal.0)),
@@ -113,7 +103,7 @@ struct OpenedAccount {
     number: u128,
     outcome: CommandOutcome,
     /// Why the account does not have its overdraft limit, which may be awaiting approval.
-    limit_error: Option<ActionError>,
+    limit_error: Option<Error>,
 }
 
 /// Opens the account that the form describes, with a deposit if a product is selected. The overdraft limit is a separate
@@ -122,12 +112,12 @@ fn open_account(
     books: &dyn Connection,
     form: &PostedForm,
     product: Option<&DepositProductResponse>,
-) -> Result<OpenedAccount, ActionError> {
+) -> Result<OpenedAccount, Error> {
     let (messages, ledger) = (MessageCatalog::current(), form.currency("currency")?.number());
     if let Some(product) = product.filter(|product| product.ledger != ledger) {
         let message =
             fill!(messages.customer_pages.product_currency_differs, currency = currency(product.ledger));
-        return Err(FormError::for_field("product_id", message).into());
+        return Err(Error::for_field("product_id", message));
     }
     let limit = form.optional_amount("limit", ledger)?;
     let opened = customer::open_next_account(
@@ -137,11 +127,11 @@ fn open_account(
         ledger,
         None,
     )?;
-    let (number, outcome) = opened.ok_or_else(|| FormError::for_field("", messages.errors.edited_form))?;
+    let (number, outcome) = opened.ok_or_else(|| Error::for_field("", messages.errors.edited_form))?;
     let outcome = check_outcome(outcome)?;
     // A resubmitted form must not undo a later change of the limit.
     let limit = limit.filter(|_| !outcome.is_duplicate());
-    let set_limit = |limit: Amount| Ok(check_outcome(set_overdraft_limit(books, number, limit.get())?)?);
+    let set_limit = |limit: Amount| check_outcome(set_overdraft_limit(books, number, limit.get())?);
     let limit_error = limit.map(set_limit).and_then(Result::err);
     if product.is_some() {
         check_outcome(agreement::open_deposit(books, number, form.object_id("product_id")?, false, None)?)?;
@@ -149,62 +139,46 @@ fn open_account(
     Ok(OpenedAccount { number, outcome, limit_error })
 }
 
-pub(super) async fn open(posted: PostedForm) -> PageResult {
+/// Opens the account, and saves the details of a new customer.
+async fn register(posted: &PostedForm, is_new_customer: bool) -> PageResult {
     let (session, strings) = (&posted.session, &posted.session.messages().staff_pages);
-    let (form_id, customer) = (posted.id()?, posted.field_text("customer").parse().ok());
     let products = deposit_products::cached_deposit_products(session).await;
     let product = products.into_iter().find(|product| product.product_id == posted.field_text("product_id"));
     // A user who may not open accounts gets that error first, whatever fields are missing.
     let may_open = session.has_permission(Permission::OpenAccounts);
-    let needs_details = customer.is_none() && session.customer_file.is_some() && may_open;
-    let customer_details = if needs_details { details::parse_details(&posted).map(Some) } else { Ok(None) };
-    if let Ok(Some(details)) = &customer_details {
-        let own_number = customer::customer_number(short_number_from_id(form_id));
-        details::confirm_duplicate_identity(&posted, "/console/customers", details, own_number).await?;
+    let needs_details = is_new_customer && session.customer_file.is_some() && may_open;
+    let customer_details = needs_details.then(|| details::parse_details(posted)).transpose()?;
+    if let Some(details) = &customer_details {
+        let own_number = customer::customer_number(short_number_from_id(posted.id()?));
+        details::confirm_duplicate_identity(posted, "/console/customers", details, own_number).await?;
     }
-    let (customer_details, opened) = match customer_details {
-        Ok(customer_details) => (
-            customer_details,
-            run_action(&posted, move |books, form| open_account(books, form, product.as_ref())).await?,
-        ),
-        Err(error) => (None, Err(error)),
-    };
-    match opened {
-        Ok(OpenedAccount { number, outcome, limit_error }) => {
-            let mut flash =
-                confirmation_message(&outcome, &fill!(strings.opened, account = show::name(number)));
-            if let Some(details) = customer_details {
-                // The account already exists. If saving the name fails, it can be entered again on the
-                // customer page.
-                let owner = customer::customer_number(number);
-                let change = CustomerRequest::Change(vec![(owner, details)]);
-                if !customer_changes::submit_after_command(&posted, owner, change, outcome.is_duplicate())
-                    .await?
-                {
-                    flash = format!("{flash} {}", strings.details_not_saved);
-                }
-            }
-            if let Some(error) = limit_error {
-                let is_proposed = matches!(&error, ActionError::Page(error) if error.proposal.is_some());
-                flash = format!(
-                    "{flash} {}",
-                    if is_proposed { strings.limit_awaits_approval } else { strings.limit_not_set }
-                );
-            }
-            Ok(redirect_with_flash(session, &format!("/console/accounts/{}", format_id(number)), &flash))
-        }
-        Err(error) => {
-            let form =
-                render_account_opening_form(session, customer, FormInput::rejected(&posted, &error)).await;
-            let back = customer
-                .map_or("/console/customers".to_owned(), |customer| format!("/console/customers/{customer}"));
-            Ok(rejected_page(&posted, strings.open_account, &back, &error, |_| form))
+    let OpenedAccount { number, outcome, limit_error } =
+        run_action(posted, move |books, form| open_account(books, form, product.as_ref())).await?;
+    let mut flash = confirmation_message(&outcome, &fill!(strings.opened, account = show::name(number)));
+    if let Some(details) = customer_details {
+        // The account already exists. If saving the name fails, it can be entered again on the customer page.
+        let owner = customer::customer_number(number);
+        let change = CustomerRequest::Change(vec![(owner, details)]);
+        if !customer_changes::submit_after_command(posted, owner, change, outcome.is_duplicate()).await? {
+            flash = format!("{flash} {}", strings.details_not_saved);
         }
     }
+    if let Some(error) = limit_error {
+        let notice =
+            if error.proposal.is_some() { strings.limit_awaits_approval } else { strings.limit_not_set };
+        flash = format!("{flash} {notice}");
+    }
+    Ok(redirect_with_flash(session, &format!("/console/accounts/{}", format_id(number)), &flash))
 }
 
-/// Renders the customers page before any search.
-pub(super) async fn customers_start_page(session: Session) -> Html {
-    let body = super::search::render_customers_start(&session).await;
-    layout::render_page(&session, session.messages().staff_pages.customers, &body)
+pub(super) async fn open(posted: PostedForm) -> PageResult {
+    let (session, customer) = (&posted.session, posted.field_text("customer").parse().ok());
+    let error = match register(&posted, customer.is_none()).await {
+        Ok(page) => return Ok(page),
+        Err(error) => error.into_form_rejection()?,
+    };
+    let form = render_account_opening_form(session, customer, FormInput::rejected(&posted, &error)).await;
+    let back =
+        customer.map_or("/console/customers".to_owned(), |customer| format!("/console/customers/{customer}"));
+    rejected_page(&posted, session.messages().staff_pages.open_account, &back, error, |_| form)
 }

@@ -1,12 +1,12 @@
 //! The day-end page: a preview, the progress and the result of closing a business day.
 
-use super::background_jobs::{BackgroundJobs, DayEndJob, JobState};
-use super::forms::{FormError, FormInput, PageResult, rejected_page};
+use super::background_jobs::{BackgroundJobs, DayEndJob, JobState, sequential_connection};
+use super::forms::{FormFieldKind, FormInput, PageResult, rejected_page};
 use super::{files, period, review, show};
 use crate::components::business_date_metrics;
 use crate::error::Error;
-use crate::i18n::{Staff, fill};
-use crate::layout::{self, MessageSeverity, render_key_metrics};
+use crate::i18n::{Staff, fill, status_message};
+use crate::layout::{self, render_error, render_key_metrics, render_success, render_warning};
 use crate::posted::{PostedForm, redirect_with_flash};
 use crate::session::Session;
 use crate::table::{Cell, render_table};
@@ -17,7 +17,8 @@ use fen_book::payment_files::{BatchEntry, BatchState};
 use fen_ledger::InvalidRequest;
 use fen_ledger::future_days::check_day_to_close;
 use fen_terms::shown::count;
-use fen_workflows::files::is_runnable;
+use fen_workflows::day_end::{DayEndProgress, execute_due_payment_files};
+use fen_workflows::files::{PaymentFiles, is_runnable};
 use maud::{Html, html};
 
 pub(super) async fn day_end_page(session: Session, Extension(jobs): Extension<BackgroundJobs>) -> PageResult {
@@ -43,7 +44,10 @@ pub(super) async fn day_end_page(session: Session, Extension(jobs): Extension<Ba
         }
         @if !is_running {
             (render_day_end_preview(&session, today, &files))
-            @if session.has_permission(Permission::OperateCluster) { (render_day_end_form(&session, today, "")) }
+            @if session.has_permission(Permission::OperateCluster) { (render_day_end_form(&session, today, FormInput::default())) }
+            @if session.has_permission(Permission::ApprovePaymentFiles) && today.is_some() {
+                (layout::render_post_form(&session, "/console/day-end/due", &html! { button.plain { (strings.execute_due) } }))
+            }
             (period::render_close_month_form(&session, today, FormInput::default()))
         }
     };
@@ -64,7 +68,7 @@ fn render_day_end_preview(session: &Session, today: Option<BusinessDate>, files:
             li { (strings.day_end_files) }
         }
         @if unreleased > 0 {
-            (layout::render_message(MessageSeverity::Warning, &html! { p { (fill!(strings.files_unapproved, unreleased)) } }))
+            (render_warning(fill!(strings.files_unapproved, unreleased)))
         }
         @if !due.is_empty() && session.has_permission(Permission::ReadPaymentFiles) {
             h3 { (strings.files_due) } (files::render_files_table(session, &due))
@@ -75,12 +79,12 @@ fn render_day_end_preview(session: &Session, today: Option<BusinessDate>, files:
     }
 }
 
-fn render_day_end_form(session: &Session, today: Option<BusinessDate>, entered: &str) -> Html {
+fn render_day_end_form(session: &Session, today: Option<BusinessDate>, input: FormInput<'_>) -> Html {
     let strings = &session.messages().staff_pages;
     let today = today.map_or_default(show::format_business_date);
-    let initial = if entered.is_empty() { &today } else { entered };
+
     let fields = html! {
-        (layout::render_required_field(strings.close_through, "through", "date", initial))
+        (input.render_required_field(strings.close_through, "through", FormFieldKind::Date, &today))
         button { (strings.close_day) }
     };
     layout::render_post_form(session, "/console/day-end", &fields)
@@ -93,31 +97,18 @@ fn render_progress(strings: &Staff, closing: &DayEndJob) -> Html {
         show::format_business_date(closing.last_date_to_close),
         progress.business_date.map_or_default(show::format_business_date),
     );
-    let (tone, message) = match (&closing.state, progress.rejection) {
+    let message = match (&closing.state, progress.rejection) {
         (Some(JobState::Running), _) if today.is_empty() => {
-            (MessageSeverity::Warning, fill!(strings.day_end_started, date = through))
+            render_warning(fill!(strings.day_end_started, date = through))
         }
-        (Some(JobState::Running), _) => (MessageSeverity::Warning, fill!(strings.closing, through, today)),
-        (Some(JobState::Stopped(reason)), _) => {
-            (MessageSeverity::Error, format!("{} {reason}", strings.day_end_stopped))
+        (Some(JobState::Running), _) => render_warning(fill!(strings.closing, through, today)),
+        (Some(JobState::Stopped(reason)), _) => render_error(format!("{} {reason}", strings.day_end_stopped)),
+        (None, Some(status)) => render_error(status_message(status.name())),
+        (None, None) => {
+            render_success(fill!(strings.closed_days, through, loans = count(progress.changed_loan_count)))
         }
-        (None, Some(status)) => {
-            (MessageSeverity::Error, crate::i18n::rejection_field_and_message(status.name()).1)
-        }
-        (None, None) => (
-            MessageSeverity::Success,
-            fill!(strings.closed_days, through, loans = count(progress.changed_loan_count)),
-        ),
     };
-    let skipped = progress
-        .skipped_files
-        .iter()
-        .map(|(name, reason)| [Cell::text(strings.file, name), Cell::text(strings.audit_reason, reason)]);
-    html! {
-        (layout::render_message(tone, &html! { p { (message) } }))
-        @if !progress.processed_files.is_empty() { p { (strings.files_done) " " (progress.processed_files.join(", ")) } }
-        @if !progress.skipped_files.is_empty() { h3 { (strings.files_skipped) } (render_table(skipped)) }
-    }
+    html! { (message) (render_files(strings, progress)) }
 }
 
 pub(super) async fn start_day_end(
@@ -126,13 +117,14 @@ pub(super) async fn start_day_end(
 ) -> PageResult {
     let (session, strings) = (&posted.session, &posted.session.messages().staff_pages);
     let today = session.query_ledger(|connection| connection.day_end_status()).await?.business_date;
-    let reject = |error: &FormError| {
-        let form = render_day_end_form(session, today, posted.field_text("through"));
-        Ok(rejected_page(&posted, strings.day_end, "/console/day-end", error, |_| form))
+    let reject = |error| {
+        rejected_page(&posted, strings.day_end, "/console/day-end", error, |input| {
+            render_day_end_form(session, today, input)
+        })
     };
     let through = match posted.date("through") {
         Ok(day) => BusinessDate::from(day),
-        Err(error) => return reject(&error),
+        Err(error) => return reject(error),
     };
     if today.is_some_and(|today| through < today) {
         // The form was submitted twice, and the day is already closed.
@@ -143,7 +135,7 @@ pub(super) async fn start_day_end(
         ));
     }
     if let Err(InvalidRequest::FutureDay { through, today }) = check_day_to_close(through) {
-        return reject(&FormError::for_field("through", fill!(strings.day_after_today, through, today)));
+        return reject(Error::for_field("through", fill!(strings.day_after_today, through, today)));
     }
     let first = today.unwrap_or(through);
     let (days, [first, last]) =
@@ -151,8 +143,7 @@ pub(super) async fn start_day_end(
     let facts = html! { p.request { (fill!(strings.closes_days, days, first, last)) } };
     review::confirm(&posted, "/console/day-end", &facts, || review::render_warning(strings.cannot_reopen))?;
     let directory = files::files_directory(session)?;
-    let rules = files::load_payment_file_rules(&directory, "");
-    let rules = rules.map_err(|error| Error::bad_request(error.message))?;
+    let rules = files::load_payment_file_rules(&directory, "")?;
     let message = if jobs.start_day_end_job(session, directory, rules, through) {
         strings.day_end_started
     } else {
@@ -163,4 +154,30 @@ pub(super) async fn start_day_end(
         "/console/day-end",
         &fill!(message, date = show::format_business_date(through)),
     ))
+}
+
+/// Executes the standing instructions and files that are due on the business date. An operator cannot close the day before.
+pub(super) async fn execute_due(posted: PostedForm) -> PageResult {
+    let (session, strings) = (&posted.session, &posted.session.messages().staff_pages);
+    let facts = html! { p.request { (strings.execute_due) } };
+    review::confirm(&posted, "/console/day-end", &facts, Html::default)?;
+    let (directory, customers) = (files::files_directory(session)?, session.customer_file.clone());
+    let rules = files::load_payment_file_rules(&directory, "")?;
+    let books = sequential_connection(session.cluster_client.as_ref(), &session.ledger_connection);
+    let executed = files::with_payment_files(session, directory.clone(), move |_| {
+        let (files, mut progress) =
+            (PaymentFiles::new(&*books, directory).with_customers(customers), DayEndProgress::default());
+        execute_due_payment_files(&files, &rules, &mut progress).map(|_next_due_on| progress)
+    });
+    Ok(layout::page(session, strings.execute_due, &render_files(strings, &executed.await?)))
+}
+
+fn render_files(strings: &Staff, progress: &DayEndProgress) -> Html {
+    let skipped = progress.skipped_files.iter().map(|(name, reason)| {
+        [Cell::text(strings.file, name), Cell::text(strings.audit_reason, layout::render_detail(reason))]
+    });
+    html! {
+        p { (strings.files_done) " " @if progress.processed_files.is_empty() { (strings.none_yet) } (progress.processed_files.join(", ")) }
+        @if !progress.skipped_files.is_empty() { h2 { (strings.files_skipped) } (render_table(skipped)) }
+    }
 }

@@ -20,11 +20,9 @@ pub(super) fn load_deposit_products(
 
 /// Returns all deposit products. Empty while the lookup is still running.
 pub(super) async fn cached_deposit_products(session: &Session) -> Vec<DepositProductResponse> {
-    let found = session
-        .cached_aggregate("deposit products", FreshnessPolicy::UntilChanged, load_deposit_products)
-        .await;
-    let found = found.ok().and_then(|found| found.value_with_age);
-    found.map_or_default(|(found, _)| found.to_vec())
+    let found =
+        session.cached_aggregate("deposit products", FreshnessPolicy::UntilChanged, load_deposit_products);
+    found.await.ok().and_then(|found| found.value().cloned()).unwrap_or_default()
 }
 
 /// Formats the rate, such as `0.35 %`, or the lowest and highest of several rates.

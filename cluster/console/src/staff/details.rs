@@ -1,9 +1,10 @@
 //! Displays, changes and erases a customer's details in the customer file.
 
 use super::customer_changes::{self, render_request_id_field};
-use super::forms::{FormError, FormFieldKind, FormInput, PageResult, rejected_page};
+use super::forms::{FormFieldKind, FormInput, PageResult, rejected_page};
 use super::review;
 use super::show::{self, parse_path_id};
+use crate::components::render_labelled_values;
 use crate::error::Error;
 use crate::i18n::{MessageCatalog, People, fill};
 use crate::layout;
@@ -56,11 +57,11 @@ pub(super) fn render_detail_fields(
 }
 
 /// Rejects a field whose text is too long for the customer file.
-pub(super) fn check_text_length(posted: &PostedForm, field: &str) -> Result<(), FormError> {
+pub(super) fn check_text_length(posted: &PostedForm, field: &str) -> Result<(), Error> {
     let error =
         CustomerDetails::default().with(DetailField::Notes, posted.field_text(field)).validation_error();
     error.map_or(Ok(()), |_| {
-        Err(FormError::for_field(field, MessageCatalog::current().customer_pages.text_too_long))
+        Err(Error::for_field(field, MessageCatalog::current().customer_pages.text_too_long))
     })
 }
 
@@ -85,15 +86,14 @@ pub(super) async fn confirm_duplicate_identity(
 }
 
 /// Parses the input of [`render_detail_fields`]. An empty field clears its value.
-pub(super) fn parse_details(posted: &PostedForm) -> Result<CustomerDetails, FormError> {
+pub(super) fn parse_details(posted: &PostedForm) -> Result<CustomerDetails, Error> {
     let mut details = CustomerDetails::default();
     for field in DetailField::ALL {
         check_text_length(posted, field.name())?;
         details = details.with(field, posted.field_text(field.name()));
     }
-    let missing = || {
-        FormError::for_field(DetailField::Name.name(), MessageCatalog::current().customer_pages.name_missing)
-    };
+    let missing =
+        || Error::for_field(DetailField::Name.name(), MessageCatalog::current().customer_pages.name_missing);
     if details.get(DetailField::Name).is_empty() { Err(missing()) } else { Ok(details) }
 }
 
@@ -118,15 +118,13 @@ pub(super) fn render(session: &Session, customer: u64, details: Option<&Customer
         return html! {};
     }
     let empty = CustomerDetails::default();
-    let non_empty = DetailField::ALL.into_iter().skip(1).filter_map(|field| {
-        let text = details.map_or("", |details| details.get(field));
-        (!text.is_empty()).then_some((field, text))
-    });
+    let details = details.unwrap_or(&empty);
+    let values = DetailField::ALL.map(|field| (field_label(strings, field), html! { (details.get(field)) }));
     html! {
-        dl.details { @for (field, text) in non_empty { div { dt { (field_label(strings, field)) } dd { (text) } } } }
+        (render_labelled_values(&values[1..]))
         @if session.has_permission(Permission::OpenAccounts) {
             (layout::render_action_row(&html! {
-                (layout::render_action(strings.change, &render_details_form(session, customer, details.unwrap_or(&empty), FormInput::default())))
+                (layout::render_action(strings.change, &render_details_form(session, customer, details, FormInput::default())))
                 // A record whose key is lost has no details to show, and must be erased too.
                 @if session.has_permission(Permission::Lend) {
                     (layout::render_action(strings.erase, &render_erase_customer_form(session, customer)))
@@ -172,21 +170,18 @@ pub(super) async fn update_customer_details(
     if let Some(page) = posted.response_if_already_processed(&back)? {
         return Ok(page);
     }
-    match parse_details(&posted) {
-        Ok(details) => {
-            confirm_duplicate_identity(&posted, &back, &details, customer).await?;
-            let warning = save_customer_details(&posted, customer, details).await?;
-            posted.mark_processed();
-            Ok(redirect_with_flash(
-                session,
-                &back,
-                format!("{} {warning}", fill!(strings.saved, customer)).trim(),
-            ))
+    let details = match parse_details(&posted) {
+        Ok(details) => details,
+        Err(error) => {
+            return rejected_page(&posted, strings.change, &back, error, |input| {
+                render_details_form(session, customer, &CustomerDetails::default(), input)
+            });
         }
-        Err(error) => Ok(rejected_page(&posted, strings.change, &back, &error, |input| {
-            render_details_form(session, customer, &CustomerDetails::default(), input)
-        })),
-    }
+    };
+    confirm_duplicate_identity(&posted, &back, &details, customer).await?;
+    let warning = save_customer_details(&posted, customer, details).await?;
+    posted.mark_processed();
+    Ok(redirect_with_flash(session, &back, format!("{} {warning}", fill!(strings.saved, customer)).trim()))
 }
 
 /// Empties the copies of mailed statements and letters that name an erased customer.
@@ -214,7 +209,7 @@ pub(super) fn erase_payment_texts(
 }
 
 /// Explains what prevents closing an account or erasing a customer.
-pub(super) fn obligation_error(obligation: &UnsettledObligation) -> FormError {
+pub(super) fn obligation_error(obligation: &UnsettledObligation) -> Error {
     let strings = &MessageCatalog::current().customer_pages;
     let reason = match obligation {
         UnsettledObligation::Account(account) => {
@@ -222,7 +217,7 @@ pub(super) fn obligation_error(obligation: &UnsettledObligation) -> FormError {
         }
         UnsettledObligation::Loan(loan) => fill!(strings.loan_unsettled, loan),
     };
-    FormError::for_field("", reason)
+    Error::for_field("", reason)
 }
 
 /// Erases a customer who has no remaining balances or loans at the bank.
@@ -236,13 +231,7 @@ pub(super) async fn erase_customer(Path(customer_param): Path<String>, posted: P
     let (books, directory) = (session.ledger_connection.clone(), session.backend_host.files_directory());
     let obstacle = session.query_customer_file(move |file| customer::erasure_obstacle(&*books, file, number));
     if let Some(obligation) = obstacle.await?.ok_or_else(Error::page_not_found)? {
-        return Ok(rejected_page(
-            &posted,
-            strings.erase,
-            &back,
-            &obligation_error(&obligation),
-            |_| html! {},
-        ));
+        return Err(obligation_error(&obligation));
     }
     let facts = html! { p.request { b { (strings.erase) } " · " (show::customer_link(number)) } };
     review::confirm(&posted, &back, &facts, || review::render_warning(strings.erase_help))?;

@@ -14,6 +14,7 @@ use axum::http::header;
 use axum::response::IntoResponse;
 use fen_access::role::Permission;
 use fen_access::{AccessDenial, Operation};
+use fen_connection::ErrorCode;
 use fen_paper::DocumentFormat;
 use fen_payments::run_at_low_priority;
 use fen_workflows::files::ReportFormat;
@@ -39,8 +40,15 @@ async fn download(
     };
     let workflows = UserWorkflows::new(user, session.backend_host.files_directory());
     let result = session.query_ledger(move |_books| Ok(work(&workflows))).await?;
-    let Download { name, media_type, content } =
-        result.map_err(|error| Error::of_failed_read(error.code, &error.message))?;
+    let Download { name, media_type, content } = result.map_err(|error| {
+        let is_rejected = [ErrorCode::NotFound, ErrorCode::PermissionDenied, ErrorCode::InvalidRequest]
+            .contains(&error.code);
+        if is_rejected {
+            Error::for_code(error.code, &error.message)
+        } else {
+            Error::unavailable_with_cause(&error.message)
+        }
+    })?;
     // The pages' security policy would stop some browsers from displaying a PDF inline.
     let disposition = (header::CONTENT_DISPOSITION, format!("attachment; filename=\"{name}\""));
     Ok(([(header::CONTENT_TYPE, media_type.to_owned()), disposition], content).into_response())
@@ -103,7 +111,7 @@ pub(super) async fn download_status_report(
         && let Ok(principal) = session.principal.parse()
     {
         let denial = AccessDenial::MissingRole { principal, operation: Operation::ReadFiles };
-        return Err(Error::forbidden(denial.to_string()));
+        return Err(Error::for_code(ErrorCode::PermissionDenied, &denial.to_string()));
     }
     let format = match name.as_str() {
         "answer.csv" => ReportFormat::Csv,

@@ -12,27 +12,24 @@ mod templates;
 pub(super) use templates::download_template;
 
 use super::background_jobs::{BackgroundJobs, JobState, lock_file_registration};
-use super::forms::{FormError, PageResult, rejected_page};
+use super::forms::{PageResult, rejected_page};
 use super::show;
 use crate::error::Error;
 use crate::host::Host;
 use crate::i18n::{MessageCatalog, Staff, fill};
-use crate::layout::{self, MessageSeverity, render_key_metrics};
+use crate::layout::{self, render_error, render_key_metrics};
 use crate::posted::{PostedForm, redirect_with_flash};
 use crate::session::Session;
 use crate::table::{Cell, render_table};
 use axum::Extension;
 use axum::extract::Path;
-use axum::response::Response;
 use fen_access::role::Permission;
 use fen_book::AccountId;
 use fen_book::payment_files::{BatchEntry, BatchOperation, BatchState};
-use fen_connection::ConnectionError;
+use fen_connection::{Connection, ConnectionError};
 use fen_ledger::StatementLine;
 use fen_payments::file_store::{FileStoreError, format_registry_total};
-use fen_payments::ledger::LedgerError;
 use fen_payments::rules::PaymentFileRules;
-use fen_payments::run::RunError;
 use fen_payments::run_at_low_priority;
 use fen_payments::uploads::UploadDirectory;
 use fen_payments::values::currency_code;
@@ -66,32 +63,27 @@ pub(super) async fn with_payment_files<T: Send + 'static>(
     session: &Session,
     directory: PathBuf,
     work: impl FnOnce(PaymentFiles<'_>) -> Result<T, PaymentFilesError> + Send + 'static,
-) -> Result<Result<T, PaymentFilesError>, Error> {
-    session
-        .query_ledger(move |connection| {
-            Ok(run_at_low_priority(|| work(PaymentFiles::new(connection, directory))))
-        })
-        .await
+) -> Result<T, Error> {
+    let run =
+        move |books: &dyn Connection| Ok(run_at_low_priority(|| work(PaymentFiles::new(books, directory))));
+    Ok(session.query_ledger(run).await??)
 }
 
-/// Converts a payment file error to the error that the page displays.
-pub(super) fn file_error_to_page_error(page_error: &PaymentFilesError) -> Error {
-    match page_error {
-        PaymentFilesError::FileNotFound => Error::not_found(page_error.to_string()),
-        PaymentFilesError::Ledger(LedgerError::Rejected(rejected))
-        | PaymentFilesError::RunInterrupted(RunError::Ledger(LedgerError::Rejected(rejected))) => {
-            ConnectionError::Rejected(rejected.clone()).into()
-        }
-        PaymentFilesError::Ledger(_) | PaymentFilesError::RunInterrupted(_) => {
-            Error::service_unavailable(page_error.to_string())
-        }
-        PaymentFilesError::Store(_)
-        | PaymentFilesError::DuplicatePayments(_)
-        | PaymentFilesError::Write(_) => Error::bad_request(page_error.to_string()),
-        PaymentFilesError::Rejected(status) => {
-            Error::bad_request(crate::i18n::rejection_field_and_message(status.name()).1)
-        }
+/// Stores an upload under a name, and runs `work` on it. The upload is then removed, unless it `is_kept` and the work succeeded.
+pub(super) fn with_upload<T>(
+    directory: &std::path::Path,
+    (name, bytes): (u128, &[u8]),
+    is_kept: bool,
+    work: impl FnOnce(&std::path::Path) -> Result<T, PaymentFilesError>,
+) -> Result<T, PaymentFilesError> {
+    let uploads = UploadDirectory::in_dir(directory);
+    let path = uploads.store(name, bytes).map_err(|error| FileStoreError::Io(uploads.path(name), error));
+    let result = path.map_err(PaymentFilesError::from).and_then(|path| work(&path));
+    if !is_kept || result.is_err() {
+        // If this fails, the periodic cleanup removes the upload.
+        drop(uploads.remove(name));
     }
+    result
 }
 
 /// Returns the counterparty and purpose for each line of a statement.
@@ -144,52 +136,56 @@ fn rule_set_choices(directory: &std::path::Path) -> Vec<(String, String)> {
 pub(super) fn load_payment_file_rules(
     directory: &std::path::Path,
     name: &str,
-) -> Result<PaymentFileRules, FormError> {
+) -> Result<PaymentFileRules, Error> {
     let path = match name {
         "" => directory.join("rules.toml"),
         name if rule_set_choices(directory).iter().any(|(rule_name, _)| rule_name == name) => {
             directory.join("rules").join(format!("{name}.toml"))
         }
-        _ => return Err(FormError::for_field("rules", MessageCatalog::current().staff_pages.no_such_rules)),
+        _ => return Err(Error::for_field("rules", MessageCatalog::current().staff_pages.no_such_rules)),
     };
     match std::fs::read(&path) {
         Ok(bytes) => PaymentFileRules::decode(&bytes)
             .and_then(|text| PaymentFileRules::parse(&text))
-            .map_err(|message| FormError::for_field("rules", format!("{}: {message}", path.display()))),
+            .map_err(|message| Error::for_field("rules", format!("{}: {message}", path.display()))),
         // Any other error must not replace the bank's limits and approvals with the defaults.
         Err(error) if name.is_empty() && error.kind() == std::io::ErrorKind::NotFound => {
             Ok(PaymentFileRules::default())
         }
-        Err(error) => Err(FormError::for_field("rules", format!("{}: {error}", path.display()))),
+        Err(error) => Err(Error::for_field("rules", format!("{}: {error}", path.display()))),
     }
 }
 
 pub(super) async fn files_page(session: Session) -> PageResult {
-    let strings = &session.messages().staff_pages;
-    let entries = session.query_ledger(|connection| connection.batches(None)).await?;
-    let mut entries = entries;
-    entries.sort_by_key(|entry| std::cmp::Reverse(entry.submitted_at));
-    let body = html! {
-        @if session.has_permission(Permission::SubmitPaymentFiles) && session.backend_host.files_directory().is_some() { (render_upload_form(&session)) }
-        div #files data-live { (render_files_table(&session, &entries)) }
-    };
-    Ok(layout::page(&session, strings.files, &body))
+    Ok(layout::page(&session, session.messages().staff_pages.files, &render_files(&session).await?))
 }
 
-pub(super) fn render_upload_form(session: &Session) -> Html {
+/// Renders the form for a new file, and all files: first those that await approval, then the newest.
+pub(super) async fn render_files(session: &Session) -> Result<Html, Error> {
+    let mut entries = session.query_ledger(|connection| connection.batches(None)).await?;
+    entries.sort_by_key(|entry| {
+        std::cmp::Reverse((entry.state == BatchState::AwaitsRelease, entry.submitted_at))
+    });
+    Ok(html! {
+        @if session.has_permission(Permission::SubmitPaymentFiles) && session.backend_host.files_directory().is_some() { (render_upload_form(session)) }
+        div #files data-live { (render_files_table(session, &entries)) }
+    })
+}
+
+fn render_upload_form(session: &Session) -> Html {
     let strings = &session.messages().staff_pages;
     let rules =
         session.backend_host.files_directory().map_or_default(|directory| rule_set_choices(&directory));
     let fields = html! {
-        label { span { (strings.file) } input type="file" name="file" required; }
+
         @if rules.len() > 1 { (layout::render_select(strings.rules, "rules", &rules, "")) }
         (layout::render_optional_field(strings.message_id_fallback, "message_id", "text", ""))
-        button { (strings.check_file) }
+
     };
     html! {
         p.quiet { (strings.files_help) }
         (templates::render_template_links(session))
-        (layout::render_multipart_form(session, "/console/files/check", &fields))
+        (layout::render_file_form(session, "/console/files/check", &fields, strings.check_file))
     }
 }
 
@@ -252,47 +248,33 @@ pub(crate) fn clean_up_uploads(host: &Arc<dyn Host>) {
     });
 }
 
-fn rejected_upload_page(posted: &PostedForm, error: &FormError) -> Response {
+fn rejected_upload_page(posted: &PostedForm, error: Error) -> PageResult {
     let title = posted.session.messages().staff_pages.file_rejected;
     rejected_page(posted, title, "/console/files", error, |_| render_upload_form(&posted.session))
 }
 
 pub(super) async fn check_uploaded_file(posted: PostedForm) -> PageResult {
-    let (session, strings) = (&posted.session, &posted.session.messages().staff_pages);
-    let directory = files_directory(session)?;
-    let reject = |error: &FormError| Ok(rejected_upload_page(&posted, error));
-    let Some(upload) = posted.uploaded_file("file") else {
-        return reject(&FormError::for_field("file", strings.no_file));
-    };
-    let rules = match load_payment_file_rules(&directory, posted.field_text("rules")) {
-        Ok(rules) => rules,
-        Err(error) => return reject(&error),
-    };
+    check_upload(&posted).await.or_else(|error| rejected_upload_page(&posted, error))
+}
+
+async fn check_upload(posted: &PostedForm) -> PageResult {
+    let (session, directory) = (&posted.session, files_directory(&posted.session)?);
+    let (upload, rules) =
+        (posted.required_file()?, load_payment_file_rules(&directory, posted.field_text("rules"))?);
     // Each upload gets a unique name, so that concurrent uploads do not conflict.
-    let (name, id) = (new_id(), posted.field_text("message_id").to_owned());
-    let (bytes, uploads) = (upload.bytes.clone(), UploadDirectory::in_dir(&directory));
-    let checked = with_payment_files(session, directory, move |payment_files| {
-        let disk = |error| PaymentFilesError::Store(FileStoreError::Io(uploads.path(name), error));
-        let checked = uploads.store(name, &bytes).map_err(disk).and_then(|stored| {
+    let (name, id, bytes) = (new_id(), posted.field_text("message_id").to_owned(), upload.bytes.clone());
+    let checked = with_payment_files(session, directory.clone(), move |payment_files| {
+        with_upload(&directory, (name, &bytes), true, |stored| {
             let check =
-                payment_files.dry_run(&stored, &rules, Some(id.as_str()).filter(|id| !id.is_empty()))?;
+                payment_files.dry_run(stored, &rules, Some(id.as_str()).filter(|id| !id.is_empty()))?;
             // A file that cannot be read again has errors, which the check reports.
-            Ok((check, named_payees(&stored, &rules).unwrap_or_default()))
-        });
-        if checked.is_err() {
-            // If this fails, the periodic cleanup removes the upload.
-            drop(uploads.remove(name));
-        }
-        checked
+            Ok((check, named_payees(stored, &rules).unwrap_or_default()))
+        })
     });
-    match checked.await? {
-        Ok((check, payees)) => {
-            let payee_check = payee_check::render_payee_name_mismatches(session, payees).await;
-            let body = check_result::render_payment_file_check_page(&posted, &check, name, &payee_check);
-            Ok(layout::page(session, &fill!(strings.file_of, upload = upload.name), &body))
-        }
-        Err(cause) => reject(&FormError::for_field("file", cause.to_string())),
-    }
+    let (check, payees) = checked.await?;
+    let payee_check = payee_check::render_payee_name_mismatches(session, payees).await;
+    let body = check_result::render_payment_file_check_page(posted, &check, name, &payee_check);
+    Ok(layout::page(session, &fill!(session.messages().staff_pages.file_of, upload = upload.name), &body))
 }
 
 /// Returns the acting user: the logged-in user or, for an in-process ledger, the name entered in the form.
@@ -315,13 +297,10 @@ pub(super) async fn submit(Extension(jobs): Extension<BackgroundJobs>, posted: P
     let (session, strings) = (&posted.session, &posted.session.messages().staff_pages);
     posted.id()?;
     let directory = files_directory(session)?;
-    let reject = |message: String| Ok(rejected_upload_page(&posted, &FormError::for_field("file", message)));
+
     let upload_expired = |_| Error::bad_request(strings.upload_gone);
     let upload = u128::from_str_radix(posted.field_text("upload"), 16).map_err(upload_expired)?;
-    let rules = match load_payment_file_rules(&directory, posted.field_text("rules")) {
-        Ok(rules) => rules,
-        Err(error) => return reject(error.message),
-    };
+    let rules = load_payment_file_rules(&directory, posted.field_text("rules"))?;
     let (by, id) = (acting_user(&posted), posted.field_text("message_id").to_owned());
     let duplicates = match posted.field_text("repeats") {
         "pay" => DuplicatePolicy::PayAgain,
@@ -360,13 +339,9 @@ pub(super) async fn submit(Extension(jobs): Extension<BackgroundJobs>, posted: P
         drop(uploads.remove(upload));
         entered.map(Some)
     });
-    let entry = match submitted.await? {
-        Ok(Some(entry)) => entry,
-        Ok(None) => return Err(Error::bad_request(strings.upload_gone)),
-        Err(PaymentFilesError::Rejected(status)) => {
-            return reject(crate::i18n::rejection_field_and_message(status.name()).1);
-        }
-        Err(cause) => return reject(cause.to_string()),
+    let entry = match submitted.await {
+        Ok(entry) => entry.ok_or_else(|| Error::bad_request(strings.upload_gone))?,
+        Err(error) => return rejected_upload_page(&posted, error),
     };
     spawn_remittance_replication(session, directory.clone(), entry.clone());
     let (key, is_ready) = (entry.file.key, entry.state != BatchState::AwaitsRelease);
@@ -439,7 +414,7 @@ pub(super) async fn file_page(
         div #file data-live {
             (render_key_metrics(&metrics))
             @match &job_state {
-                Some(JobState::Stopped(cause)) => (layout::render_message(MessageSeverity::Error, &html! { p { (strings.was_stopped) " " (cause) } })),
+                Some(JobState::Stopped(cause)) => (render_error(html! { p { (strings.was_stopped) " " (cause) } })),
                 Some(JobState::Running) => p.quiet { (strings.in_progress) },
                 None => {},
             }
@@ -475,7 +450,7 @@ async fn render_parties_for_approval(session: &Session, entry: &BatchEntry) -> R
         found = with_payment_files(session, directory, move |files| {
             Ok((files.totals_by_party(&entry)?, files.named_payees(&entry)?))
         })
-        .await?
+        .await
         .ok();
     }
     let (found, payees) = found.unzip();
@@ -539,7 +514,7 @@ pub(super) async fn handle_file_decision(
         let is_local = payment_files.is_stored_locally(&entry);
         Ok((entry, is_local))
     });
-    let (entry, is_local) = decided.await?.map_err(|cause| file_error_to_page_error(&cause))?;
+    let (entry, is_local) = decided.await?;
     let message_id = entry.file.message_id.clone();
     if is_local {
         jobs.start_file_job(session, directory, entry);

@@ -4,118 +4,37 @@
 use super::proposals::attach_reason_to_proposal;
 use super::{review, show};
 use crate::error::Error;
-use crate::i18n::{MessageCatalog, fill, rejection_field_and_message};
-use crate::layout::{self, MessageSeverity};
+use crate::i18n::{MessageCatalog, fill};
+use crate::layout::{self, render_error};
 use crate::posted::{PostedForm, redirect_with_flash};
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
-use fen_accounting::AccountingError;
 use fen_book::{Account, AccountId};
-use fen_connection::{Connection, ConnectionError};
-use fen_json::FieldError;
+use fen_connection::Connection;
 use fen_terms::Day;
 use fen_terms::shown::currency;
 use fen_workflows::formatting::format_id;
-use fen_workflows::order::{CommandError, CommandOutcome};
+use fen_workflows::order::CommandOutcome;
 use maud::{Html, html};
 
 /// The result of a page or form handler.
 pub(super) type PageResult = Result<Response, Error>;
 
-/// A validation error in a form.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub(super) struct FormError {
-    /// The field name. Empty if the error concerns the entire form.
-    pub(super) field: String,
-    pub(super) message: String,
-    /// The (value, label) pairs that the field offers instead of its ambiguous input.
-    pub(super) choices: Vec<(String, String)>,
-}
-
-impl FormError {
-    pub(super) fn for_field(field: &str, message: impl Into<String>) -> Self {
-        Self { field: field.to_owned(), message: message.into(), choices: Vec::new() }
-    }
-
-    /// Explains a status with which the ledger rejected a command.
-    pub(super) fn for_status(status: &str) -> Self {
-        let (field, message) = rejection_field_and_message(status);
-        Self::for_field(field, message)
-    }
-}
-
-/// The reason why an action failed.
-pub(super) enum ActionError {
-    FormError(FormError),
-    Page(Error),
-}
-
-impl From<FormError> for ActionError {
-    fn from(error: FormError) -> Self {
-        Self::FormError(error)
-    }
-}
-
-impl From<ConnectionError> for ActionError {
-    fn from(error: ConnectionError) -> Self {
-        Self::Page(error.into())
-    }
-}
-
-impl From<Error> for ActionError {
-    fn from(error: Error) -> Self {
-        Self::Page(error)
-    }
-}
-
-impl From<FieldError> for ActionError {
-    fn from(error: FieldError) -> Self {
-        CommandError::from(error).into()
-    }
-}
-
-impl From<AccountingError> for ActionError {
-    fn from(error: AccountingError) -> Self {
-        match error {
-            AccountingError::Ledger(error) => error.into(),
-            AccountingError::Rejected { message, .. } => {
-                FormError::for_field("", message.render(MessageCatalog::current().language, str::to_owned))
-                    .into()
-            }
-            AccountingError::Corrupt(_) => FormError::for_field("", error.to_string()).into(),
-        }
-    }
-}
-
-impl From<CommandError> for ActionError {
-    fn from(error: CommandError) -> Self {
-        match error {
-            CommandError::InvalidField { field, reason } => FormError::for_field(&field, reason).into(),
-            CommandError::Ledger(error) => error.into(),
-            CommandError::InvalidResponse(message) => ConnectionError::Unreachable(message).into(),
-        }
-    }
-}
-
-/// Runs an action with a form's input on a blocking thread. Returns its result or a validation error.
+/// Runs an action with a form's input on a blocking thread.
 pub(super) async fn run_action<T: Send + 'static>(
     posted: &PostedForm,
-    action: impl FnOnce(&dyn Connection, &PostedForm) -> Result<T, ActionError> + Send + 'static,
-) -> Result<Result<T, FormError>, Error> {
+    action: impl FnOnce(&dyn Connection, &PostedForm) -> Result<T, Error> + Send + 'static,
+) -> Result<T, Error> {
     let form = posted.clone();
-    match posted.session.query_ledger(move |books| Ok(action(books, &form))).await? {
-        Ok(result) => Ok(Ok(result)),
-        Err(ActionError::FormError(error)) => Ok(Err(error)),
-        Err(ActionError::Page(error)) => Err(error),
-    }
+    posted.session.query_ledger(move |books| Ok(action(books, &form))).await?
 }
 
 /// Like [`run_action`], for an action that the user reviews first. `back` is where they go instead of confirming.
 pub(super) async fn run_reviewed_action<T: Send + 'static>(
     posted: &PostedForm,
     back: &str,
-    action: impl FnOnce(&dyn Connection, &PostedForm) -> Result<T, ActionError> + Send + 'static,
-) -> Result<Result<T, FormError>, Error> {
+    action: impl FnOnce(&dyn Connection, &PostedForm) -> Result<T, Error> + Send + 'static,
+) -> Result<T, Error> {
     let back = back.to_owned();
     run_action(posted, move |books, form| {
         review::run_reviewed(books, form, &back, |books| action(books, form))?
@@ -133,11 +52,7 @@ pub(super) struct Done {
 
 impl Done {
     /// Confirms an outcome that succeeded now or earlier. Otherwise returns the ledger's reason.
-    pub(super) fn of(
-        outcome: CommandOutcome,
-        page: impl Into<String>,
-        message: &str,
-    ) -> Result<Self, ActionError> {
+    pub(super) fn of(outcome: CommandOutcome, page: impl Into<String>, message: &str) -> Result<Self, Error> {
         Ok(Self { page: page.into(), message: confirmation_message(&check_outcome(outcome)?, message) })
     }
 }
@@ -147,16 +62,16 @@ impl Done {
 pub(super) async fn run_form(
     posted: &PostedForm,
     back: &str,
-    action: impl FnOnce(&dyn Connection, &PostedForm) -> Result<Done, ActionError> + Send + 'static,
-) -> Result<Result<Response, FormError>, Error> {
+    action: impl FnOnce(&dyn Connection, &PostedForm) -> Result<Done, Error> + Send + 'static,
+) -> PageResult {
     let session = &posted.session;
     match run_reviewed_action(posted, back, action).await {
-        Ok(result) => Ok(result.map(|done| redirect_with_flash(session, &done.page, &done.message))),
+        Ok(done) => Ok(redirect_with_flash(session, &done.page, &done.message)),
         Err(error) => {
             // A voucher's narrative is also its reason.
             let reason = Some(posted.field_text("reason")).filter(|reason| !reason.is_empty());
             let reason = reason.unwrap_or(posted.field_text("narrative"));
-            attach_reason_to_proposal(session, &error, reason).await.map(Ok).ok_or(error)
+            attach_reason_to_proposal(session, &error, reason).await.ok_or(error)
         }
     }
 }
@@ -165,29 +80,25 @@ pub(super) async fn run_form(
 pub(super) async fn run_setting_form(
     posted: &PostedForm,
     back: &str,
-    action: impl FnOnce(&dyn Connection, &PostedForm) -> Result<Done, ActionError> + Send + 'static,
-) -> Result<Result<Response, FormError>, Error> {
+    action: impl FnOnce(&dyn Connection, &PostedForm) -> Result<Done, Error> + Send + 'static,
+) -> PageResult {
     if let Some(page) = posted.response_if_already_processed(back)? {
-        return Ok(Ok(page));
+        return Ok(page);
     }
     run_form(posted, back, |books, form| action(books, form).inspect(|_| form.mark_processed())).await
 }
 
 /// Looks up an account that a form names in `field`.
-pub(super) fn require_account(
-    books: &dyn Connection,
-    number: u128,
-    field: &str,
-) -> Result<Account, ActionError> {
+pub(super) fn require_account(books: &dyn Connection, number: u128, field: &str) -> Result<Account, Error> {
     let strings = &MessageCatalog::current().staff_pages;
-    let missing = || FormError::for_field(field, fill!(strings.no_account, account = format_id(number)));
-    Ok(books.account(AccountId::new(number))?.ok_or_else(missing)?)
+    let missing = || Error::for_field(field, fill!(strings.no_account, account = format_id(number)));
+    books.account(AccountId::new(number))?.ok_or_else(missing)
 }
 
 /// Accepts an outcome that succeeded now or earlier. Otherwise returns the field that the ledger rejected and
 /// the reason.
-pub(super) fn check_outcome(outcome: CommandOutcome) -> Result<CommandOutcome, FormError> {
-    if outcome.is_success() { Ok(outcome) } else { Err(FormError::for_status(&outcome.status)) }
+pub(super) fn check_outcome(outcome: CommandOutcome) -> Result<CommandOutcome, Error> {
+    if outcome.is_success() { Ok(outcome) } else { Err(Error::for_status(&outcome.status)) }
 }
 
 /// Builds the confirmation message. For a resubmitted form, it adds that nothing was executed again.
@@ -203,13 +114,10 @@ pub(super) fn confirmation_message(outcome: &CommandOutcome, message: &str) -> S
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum FormFieldKind {
     Text,
-    /// An id.
-    Id,
     /// An amount in a ledger's currency.
     Amount(u32),
-    /// An amount whose currency is determined by another field.
-    AmountInSelectedCurrency,
-    /// A decimal number, such as a rate.
+
+    /// A decimal number, such as a rate, or an amount whose currency is in another field.
     Decimal,
     /// An integer.
     Integer,
@@ -219,33 +127,37 @@ pub(super) enum FormFieldKind {
 /// The contents of a form: either none yet, or the input of a rejected submission.
 #[derive(Clone, Copy, Default)]
 pub(super) struct FormInput<'a> {
-    rejected_submission: Option<(&'a PostedForm, &'a FormError)>,
+    rejected_submission: Option<(&'a PostedForm, &'a Error)>,
 }
 
 impl<'a> FormInput<'a> {
-    pub(super) fn rejected(posted: &'a PostedForm, error: &'a FormError) -> Self {
+    pub(super) fn rejected(posted: &'a PostedForm, error: &'a Error) -> Self {
         Self { rejected_submission: Some((posted, error)) }
     }
 
     /// Returns the submitted value of a field, or its initial value.
-    pub(super) fn submitted_or_initial_value(&self, name: &str, initial: &'a str) -> &'a str {
+    pub(super) fn submitted_or_initial_value<'t>(&'t self, name: &str, initial: &'t str) -> &'t str {
         self.rejected_submission.map_or(initial, |(posted, _)| posted.field_text(name))
     }
 
     /// Returns the reason why a field was rejected.
     pub(super) fn error_for(&self, name: &str) -> Option<&'a str> {
         self.rejected_submission
-            .filter(|(_, error)| error.field == name)
+            .filter(|(_, error)| error.is_about(name))
             .map(|(_, error)| error.message.as_str())
     }
 
     /// Renders the matches of an ambiguous field, if it has any. None is preselected.
     pub(super) fn render_choices(&self, name: &str, label: &str) -> Option<Html> {
-        let (_, error) =
-            self.rejected_submission.filter(|(_, error)| error.field == name && !error.choices.is_empty())?;
+        let field = self
+            .rejected_submission?
+            .1
+            .field
+            .as_ref()
+            .filter(|field| field.name == name && !field.choices.is_empty())?;
         Some(html! { select name=(name) aria-label=(label) required aria-invalid="true" {
             option value="" { (MessageCatalog::current().staff_pages.choose) }
-            @for (value, text) in &error.choices { option value=(value) { (text) } }
+            @for (value, text) in &field.choices { option value=(value) { (text) } }
         } })
     }
 
@@ -279,12 +191,10 @@ impl<'a> FormInput<'a> {
         initial: &str,
         is_required: bool,
     ) -> Html {
-        let value = self.rejected_submission.map_or(initial, |(posted, _)| posted.field_text(name));
+        let value = self.submitted_or_initial_value(name, initial);
         let mode = match kind {
-            FormFieldKind::Text | FormFieldKind::Id | FormFieldKind::Date => None,
-            FormFieldKind::Amount(_) | FormFieldKind::AmountInSelectedCurrency | FormFieldKind::Decimal => {
-                Some("decimal")
-            }
+            FormFieldKind::Text | FormFieldKind::Date => None,
+            FormFieldKind::Amount(_) | FormFieldKind::Decimal => Some("decimal"),
             FormFieldKind::Integer => Some("numeric"),
         };
         // A date picker would discard invalid input, which a rejected form must show again.
@@ -306,6 +216,16 @@ impl<'a> FormInput<'a> {
         }
     }
 
+    /// Renders the fields that [`PostedForm::rate`] reads. `basis` is `year` or `day`.
+    pub(super) fn render_rate_fields(&self, basis: &str, is_required: bool) -> Html {
+        let strings = &MessageCatalog::current().staff_pages;
+        let bases = choices([("year", strings.a_year), ("day", strings.a_day)]);
+        html! {
+            (self.render_input(strings.rate_percent, "rate", FormFieldKind::Decimal, "", is_required))
+            (self.render_select(strings.rate_per, "rate_per", &bases, basis))
+        }
+    }
+
     /// Renders a selection from (value, label) pairs.
     pub(super) fn render_select(
         &self,
@@ -314,7 +234,7 @@ impl<'a> FormInput<'a> {
         choices: &[(String, String)],
         initial: &str,
     ) -> Html {
-        let chosen = self.rejected_submission.map_or(initial, |(posted, _)| posted.field_text(name));
+        let chosen = self.submitted_or_initial_value(name, initial);
         html! {
             (layout::render_select(label, name, choices, chosen))
             @if let Some(error) = self.error_for(name) { small.bad-word { (error) } }
@@ -322,20 +242,26 @@ impl<'a> FormInput<'a> {
     }
 }
 
-/// Renders the page for a rejected form: the reason, and the form again with its input.
+/// Returns the (value, label) pairs of a selection.
+pub(super) fn choices<const N: usize>(pairs: [(&str, &str); N]) -> [(String, String); N] {
+    pairs.map(|(value, label)| (value.to_owned(), label.to_owned()))
+}
+
+/// Responds to a rejected form with the reason, and the form again with its input. Any other error is passed on.
 pub(super) fn rejected_page(
     posted: &PostedForm,
     title: &str,
     back: &str,
-    error: &FormError,
+    error: Error,
     form: impl FnOnce(FormInput<'_>) -> Html,
-) -> Response {
-    let (session, form) = (&posted.session, form(FormInput::rejected(posted, error)));
+) -> PageResult {
+    let (session, error) = (&posted.session, error.into_form_rejection()?);
     let strings = &session.messages().staff_pages;
     let body = html! {
-        (layout::render_message(MessageSeverity::Error, &html! { p role="alert" { b { (strings.not_done) } " " (fen_json::abbreviate(&error.message)) } }))
-        (form)
+        (render_error(html! { b { (strings.not_done) } " " (error.message) }))
+        (layout::render_detail(&error.detail))
+        (form(FormInput::rejected(posted, &error)))
         p { (show::render_link(back, strings.back)) }
     };
-    (StatusCode::UNPROCESSABLE_ENTITY, layout::render_page(session, title, &body)).into_response()
+    Ok((StatusCode::UNPROCESSABLE_ENTITY, layout::render_page(session, title, &body)).into_response())
 }

@@ -1,33 +1,29 @@
 //! The home page of each job: pending work and the most common first actions.
 
-use super::forms::{FormFieldKind, FormInput, PageResult};
+use super::forms::{FormInput, PageResult};
 use super::proposals::render_open_proposals;
-use super::show;
-use super::{files, period, portfolio, setup};
+use super::{files, period, portfolio, setup, show};
 use crate::components::{business_date_metrics, is_blank, render_toolbar};
 use crate::error::Error;
 use crate::i18n::fill;
 use crate::jobs::StaffJobFunction;
-use crate::layout::{self, MessageSeverity, render_key_metrics, render_message};
+use crate::layout::{self, render_key_metrics};
 use crate::session::Session;
 use crate::sum_cache::FreshnessPolicy;
 use crate::table::{Cell, render_cut_notice, render_table};
 use axum::response::{IntoResponse, Redirect};
 use fen_access::role::Permission;
-use fen_book::payment_files::{BatchEntry, BatchState};
-use fen_book::{AccountId, LoanNumber};
+use fen_book::LoanNumber;
+use fen_book::payment_files::BatchState;
 use fen_connection::{Connection, ConnectionError, report_query};
 use fen_json::decisions::DecisionResponse;
 use fen_json::loan_reply::LoanSummary;
-use fen_json::report::totals_by_ledger;
 use fen_terms::shown::money;
 use fen_workflows::customer::customer_number as customer_of;
 use fen_workflows::formatting::parse_id;
 use maud::{Html, html};
 use std::cmp::Reverse;
 
-/// The number of files shown in addition to those that await approval.
-const RECENT_FILES_MAX: usize = 10;
 /// The maximum number of loans listed individually.
 const LISTED_LOANS_MAX: usize = 500;
 
@@ -37,18 +33,29 @@ pub(super) async fn home_page(session: Session) -> PageResult {
         let overview = crate::operators::render_overview(&session).await?;
         return Ok(layout::page(&session, labels.page_layout.home, &overview));
     };
-    let redirect = |page: &str| Ok(Redirect::to(page).into_response());
+    // The overview must open while the ledger is down.
+    let pending = if job == StaffJobFunction::ClusterOperator {
+        html! {}
+    } else {
+        render_pending_approvals(&session).await?
+    };
+    let (staff, is_idle) = (&labels.staff_pages, is_blank(&pending));
     let body = match job {
-        StaffJobFunction::Auditor => return redirect("/console/audit"),
-        StaffJobFunction::Supervisor => return redirect("/console/portfolio"),
+        StaffJobFunction::Auditor if is_idle => return Ok(Redirect::to("/console/audit").into_response()),
+        StaffJobFunction::Supervisor if is_idle => {
+            return Ok(Redirect::to("/console/portfolio").into_response());
+        }
+        StaffJobFunction::Auditor => show::render_link("/console/audit", staff.audit),
+        StaffJobFunction::Supervisor => show::render_link("/console/portfolio", staff.portfolio),
         StaffJobFunction::ClusterOperator => crate::operators::render_overview(&session).await?,
-        StaffJobFunction::Teller => render_teller_home(&session).await?,
+        StaffJobFunction::Teller => super::search::render_customers_start(&session).await,
         StaffJobFunction::CreditOfficer => render_credit_officer_home(&session).await?,
         StaffJobFunction::Accountant => render_accounting_home(&session).await?,
-        StaffJobFunction::PaymentFileClerk => render_payment_files(&session).await?,
+        StaffJobFunction::PaymentFileClerk => files::render_files(&session).await?,
     };
     let offer = setup::render_offer(&session).await;
-    let body = html! { (offer) (StaffJobFunction::render_job_function_switcher(&session, job)) (body) };
+    let body =
+        html! { (offer) (StaffJobFunction::render_job_function_switcher(&session, job)) (pending) (body) };
     Ok(layout::page(&session, labels.page_layout.home, &body))
 }
 
@@ -59,48 +66,21 @@ async fn render_pending_approvals(session: &Session) -> Result<Html, Error> {
     let may_approve_files = session.has_permission(Permission::ApprovePaymentFiles);
     let files =
         if may_approve_files { session.query_ledger(|books| books.batches(None)).await? } else { Vec::new() };
-    let files = files.iter().filter(|entry| awaits_approval(entry)).count();
+    let files = files.iter().filter(|entry| entry.state == BatchState::AwaitsRelease).count();
     Ok(html! {
-        h2 { (labels.awaiting_your_approval) }
-        @if is_blank(&proposals) && files == 0 { p.quiet { (labels.nothing_pending) } }
-        ul.people {
-            (proposals)
-            @if files > 0 { li { a href="/console/files" { (fill!(labels.files_pending, files)) } } }
+        @if !is_blank(&proposals) || files > 0 {
+            h2 { (labels.awaiting_your_approval) }
+            ul.people { (proposals) @if files > 0 { li { a href="/console/files" { (fill!(labels.files_pending, files)) } } } }
         }
-    })
-}
-
-fn awaits_approval(entry: &BatchEntry) -> bool {
-    entry.state == BatchState::AwaitsRelease
-}
-
-async fn render_teller_home(session: &Session) -> Result<Html, Error> {
-    let labels = &session.messages().customer_pages;
-    let pending = render_pending_approvals(session).await?;
-    let recent_customers = session.memory.recent_customers.for_user(&session.principal);
-    let open_account_form =
-        super::opening_form::render_account_opening_form(session, None, FormInput::default()).await;
-    Ok(html! {
-        form.first role="search" method="get" action="/console/search" {
-            (FormInput::default().render_required_field(labels.find_customer, "q", FormFieldKind::Text, ""))
-            button.plain { (session.messages().page_layout.search) }
-        }
-        (pending)
-        h2 { (labels.recently_viewed) }
-        @if recent_customers.is_empty() { p.quiet { (labels.none_viewed) } }
-        ul.people { @for customer in recent_customers { li { (show::customer_link(customer)) } } }
-        (open_account_form)
     })
 }
 
 async fn render_credit_officer_home(session: &Session) -> Result<Html, Error> {
     let labels = &session.messages().customer_pages;
-    let pending = render_pending_approvals(session).await?;
     let (overdue, applications) =
         (portfolio::render_overdue_counts(session).await?, referred_applications(session).await);
     let watch_list_section = watch_list_section(session).await?;
     Ok(html! {
-        (pending)
         @if !applications.is_empty() { h2 { (labels.applications) } (applications_table(session, &applications)) }
         h2 { (labels.overdue_loans) }
         (overdue)
@@ -128,10 +108,7 @@ fn applications_table(session: &Session, applications: &[DecisionResponse]) -> H
         let account = parse_id(&decision.account_id).unwrap_or_default();
         [
             Cell::text(staff.customer, show::customer_link(customer_of(account))),
-            Cell::text(
-                labels.referred_on,
-                show::render_date_cell(decision.decided_on.as_deref().unwrap_or_default()),
-            ),
+            Cell::date(labels.referred_on, decision.decided_on.as_deref().unwrap_or_default()),
         ]
     };
     render_table(applications.iter().map(row))
@@ -143,7 +120,7 @@ fn fetch_watch_list_loans(connection: &dyn Connection) -> Result<Vec<(u32, LoanS
         connection.run_report(report_query::LoansToWatch(()))?.into_iter().flatten().collect();
     loans.sort_by_key(|loan| Reverse(loan.days_past_due));
     loans.truncate(LISTED_LOANS_MAX);
-    let account = |loan: &LoanSummary| AccountId::new(parse_id(&loan.account_id).unwrap_or_default());
+    let account = |loan: &LoanSummary| show::account_id(&loan.account_id);
     let accounts = connection.accounts_per_shard(&loans.iter().map(account).collect::<Vec<_>>())?;
     let ledgers = accounts.iter().map(|account| account.as_ref().map_or(0, |account| account.ledger.get()));
     Ok(ledgers.zip(loans).collect())
@@ -157,10 +134,7 @@ async fn watch_list_section(session: &Session) -> Result<Html, Error> {
     let row = |(ledger, loan): &(u32, LoanSummary)| {
         [
             Cell::text(staff.loan, show::loan_link(LoanNumber(parse_id(&loan.id).unwrap_or_default()))),
-            Cell::text(
-                staff.account,
-                show::account_with_holder(AccountId::new(parse_id(&loan.account_id).unwrap_or_default())),
-            ),
+            Cell::text(staff.account, show::account_with_holder(show::account_id(&loan.account_id))),
             Cell::text(staff.class, show::status_badge(&loan.class)),
             Cell::text(staff.days_past_due_column, show::arrears_badge(loan.days_past_due)),
             Cell::number(staff.past_due, money(*ledger, loan.overdue.0)),
@@ -178,39 +152,13 @@ async fn watch_list_section(session: &Session) -> Result<Html, Error> {
 async fn render_accounting_home(session: &Session) -> Result<Html, Error> {
     let (labels, staff) = (&session.messages().customer_pages, &session.messages().staff_pages);
     let day = session.query_ledger(|connection| connection.day_end_status()).await?;
-    let sum = session
-        .cached_aggregate("trial balance None", FreshnessPolicy::UntilChanged, |connection| {
-            connection.trial_balance(None)
-        })
-        .await?;
-    let pending = render_pending_approvals(session).await?;
+    let sum =
+        session.cached_totals("trial balance None", |connection| connection.trial_balance(None)).await?;
     Ok(html! {
         (render_key_metrics(&business_date_metrics(&day)))
-        (pending)
-        (show::render_cached_aggregate("sums", &sum, |lines| {
-            let is_balanced = totals_by_ledger(lines).iter().all(|(_, debits, credits)| debits == credits);
-            let (tone, summary) = if is_balanced { (MessageSeverity::Success, staff.balanced) } else { (MessageSeverity::Error, staff.not_balanced) };
-            render_message(tone, &html! { p { (summary) " " (show::render_link("/console/trial-balance", staff.trial_balance)) } })
-        }))
+        (show::render_cached_aggregate("sums", &sum, |lines| super::trial_balance::render_verdict(staff, lines)))
+        p { (show::render_link("/console/trial-balance", staff.trial_balance)) }
         @if session.has_permission(Permission::OperateCluster) { p { (show::render_link("/console/day-end", labels.close_the_day)) } }
         (period::render_close_month_form(session, day.business_date, FormInput::default()))
-    })
-}
-
-async fn render_payment_files(session: &Session) -> Result<Html, Error> {
-    let labels = &session.messages().customer_pages;
-    let mut entries = session.query_ledger(|connection| connection.batches(None)).await?;
-    entries.sort_by_key(|entry| Reverse(entry.submitted_at));
-    let (pending, others): (Vec<BatchEntry>, Vec<BatchEntry>) =
-        entries.into_iter().partition(awaits_approval);
-    let others: Vec<BatchEntry> = others.into_iter().take(RECENT_FILES_MAX).collect();
-    Ok(html! {
-        @if session.has_permission(Permission::SubmitPaymentFiles) && session.backend_host.files_directory().is_some() { (files::render_upload_form(session)) }
-        div #files data-live {
-            h2 { (labels.files_to_approve) }
-            @if pending.is_empty() { p.quiet { (labels.nothing_pending) } } @else { (files::render_files_table(session, &pending)) }
-            h2 { (labels.latest_files) }
-            (files::render_files_table(session, &others))
-        }
     })
 }

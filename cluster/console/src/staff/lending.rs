@@ -1,11 +1,11 @@
 //! Disburses a loan from the borrower's page.
 
 use super::forms::{
-    ActionError, Done, FormError, FormFieldKind, FormInput, PageResult, check_outcome, rejected_page,
-    require_account, run_form,
+    Done, FormFieldKind, FormInput, PageResult, check_outcome, rejected_page, require_account, run_form,
 };
 use super::products::{self, ProductChoice};
 use super::show::{self, parse_path_id};
+use crate::error::Error;
 use crate::i18n::{MessageCatalog, fill};
 use crate::layout;
 use crate::posted::PostedForm;
@@ -13,12 +13,10 @@ use crate::session::Session;
 use axum::extract::Path;
 use fen_book::{Account, LoanNumber, ProductNumber};
 use fen_connection::Connection;
-use fen_terms::Rate;
 use fen_terms::shown::currency;
 use fen_workflows::disbursement::{Disbursement, DisbursementLoanId};
 use fen_workflows::first_day::{FirstDateProblem, check_first_date};
-use fen_workflows::formatting::{format_balance, format_id, parse_id};
-use fen_workflows::loan::LoanResponse;
+use fen_workflows::formatting::{format_balance, format_id};
 use fen_workflows::{customer, input};
 use maud::{Html, html};
 
@@ -46,8 +44,7 @@ pub(super) fn render_disbursement_form(
     let initial = products.first().filter(|_| products.len() == 1).map_or("", |product| product.id.as_str());
     let chosen = input.submitted_or_initial_value("product", initial);
     let is_listed = chosen.is_empty() || products.iter().any(|product| product.id == chosen);
-    let rate_bases =
-        [("year".to_owned(), strings.a_year.to_owned()), ("day".to_owned(), strings.a_day.to_owned())];
+
     let fields = html! {
         (input.render_select(strings.to_account, "account", accounts, accounts.first().map_or("", |(id, _)| id)))
         label { span { (strings.product) }
@@ -65,9 +62,8 @@ pub(super) fn render_disbursement_form(
                 }
             }
         }
-        (input.render_required_field(strings.amount, "amount", FormFieldKind::AmountInSelectedCurrency, ""))
-        (input.render_optional_field(strings.rate_percent, "rate", FormFieldKind::Decimal, ""))
-        (input.render_select(strings.rate_per, "rate_per", &rate_bases, "year"))
+        (input.render_required_field(strings.amount, "amount", FormFieldKind::Decimal, ""))
+        (input.render_rate_fields("year", false))
         (input.render_optional_field(strings.periods, "periods", FormFieldKind::Integer, ""))
         (input.render_optional_field(strings.value_date, "on", FormFieldKind::Date, ""))
         button { (strings.disburse) }
@@ -80,23 +76,21 @@ pub(super) fn render_disbursement_form(
 }
 
 /// Disburses the loan that the form describes.
-fn disburse(books: &dyn Connection, form: &PostedForm) -> Result<Done, ActionError> {
+fn disburse(books: &dyn Connection, form: &PostedForm) -> Result<Done, Error> {
     let (id, strings) = (form.id()?, &MessageCatalog::current().staff_pages);
     let periods = form.optional("periods", PostedForm::count)?;
     let value_date = form.optional("on", PostedForm::date)?;
     let (account, product) = (form.object_id("account")?, form.object_id("product")?);
     match check_first_date(books, value_date)? {
-        Some(FirstDateProblem::Missing) => return Err(FormError::for_field("on", strings.no_day_yet).into()),
+        Some(FirstDateProblem::Missing) => return Err(Error::for_field("on", strings.no_day_yet)),
         Some(FirstDateProblem::Implausible(_, reason)) => {
-            return Err(FormError::for_field("on", reason).into());
+            return Err(input::field_error("on", reason).into());
         }
         None => {}
     }
     let ledger = require_account(books, account, "account")?.ledger.get();
     let amount = form.amount("amount", ledger)?.get();
-    let percent =
-        form.optional("rate", |form, field| input::parse_percent_field(field, form.field_text(field)))?;
-    let rate = percent.map(if form.field_text("rate_per") == "day" { Rate::daily } else { Rate::annual });
+    let rate = form.optional("rate", PostedForm::rate)?;
     let loan = DisbursementLoanId::generate(books, account, id)?;
     let mut disbursement = Disbursement {
         id,
@@ -120,11 +114,11 @@ pub(super) async fn disburse_loan(Path(customer_param): Path<String>, posted: Po
     let (session, strings) = (&posted.session, &posted.session.messages().staff_pages);
     let customer = customer::customer_number(parse_path_id(&customer_param)?);
     let back = format!("/console/customers/{customer}");
-    let mut error = match run_form(&posted, &back, disburse).await? {
+    let mut error = match run_form(&posted, &back, disburse).await {
         Ok(page) => return Ok(page),
-        Err(error) => error,
+        Err(error) => error.into_form_rejection()?,
     };
-    if ["amount", "rate", "periods"].contains(&error.field.as_str())
+    if ["amount", "rate", "periods"].into_iter().any(|field| error.is_about(field))
         && let Ok(product) = products::load_product(session, posted.field_text("product")).await
     {
         let terms = products::build_product_choice(strings, &product.version_and_terms_json).terms_summary;
@@ -132,12 +126,7 @@ pub(super) async fn disburse_loan(Path(customer_param): Path<String>, posted: Po
     }
     let accounts = session.query_ledger(move |books| customer::customer_accounts(books, customer)).await?;
     let (accounts, products) = (account_choices(&accounts), products::cached_product_choices(session).await);
-    Ok(rejected_page(&posted, strings.disburse_loan, &back, &error, |input| {
+    rejected_page(&posted, strings.disburse_loan, &back, error, |input| {
         render_disbursement_form(session, &format!("{back}/loans"), &accounts, &products, input)
-    }))
-}
-
-/// Returns the id in a loan's document.
-pub(super) fn loan_id(loan: &LoanResponse) -> u128 {
-    parse_id(&loan.id).unwrap_or_default()
+    })
 }

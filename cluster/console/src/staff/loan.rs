@@ -1,10 +1,9 @@
 //! The loan page: the amounts owed and their history, the instalments, the events and the available actions.
 
 use super::forms::PageResult;
-use super::loan_actions;
-use super::loan_view::{LoanWithCurrency, load_loan};
-use super::microfinance;
+use super::loan_view::{LoanWithCurrency, load_loan, render_instalments};
 use super::show::{self, parse_path_id};
+use super::{loan_actions, microfinance};
 use crate::charts::{self, Chart, Series};
 use crate::components::{StatusColour, render_badge, render_labelled_values, render_toolbar};
 use crate::error::Error;
@@ -17,11 +16,11 @@ use fen_book::{AccountId, Transfer, TransferId};
 use fen_connection::LoanEventAmounts;
 use fen_ledger::{Direction, LoanNumber};
 use fen_terms::Day;
-use fen_terms::shown::{currency, money};
+use fen_terms::shown::{money, unsigned_money};
 use fen_workflows::formatting::{format_id, parse_id};
-use fen_workflows::loan::{InstalmentView, MinorUnits, next_due_date_and_amount};
+use fen_workflows::loan::{MinorUnits, next_due_date_and_amount};
 use fen_workflows::loan_history::{PostedLoanEvent, daily_outstanding_principal, group_postings_into_events};
-use fen_workflows::state::{amount_owed, instalment_state};
+use fen_workflows::state::amount_owed;
 use maud::{Html, html};
 use std::time::Instant;
 
@@ -52,17 +51,14 @@ pub(super) async fn loan_page(session: Session, Path(loan_param): Path<String>) 
     let name = format!("requesters of loan {number}, {}", ids.len());
     let lookup = session
         .cached_history_lookup(name, started, move |connection| connection.requested_by(ids.clone()))
-        .await
-        .ok();
-    let requesters =
-        lookup.as_ref().and_then(|lookup| lookup.value_with_age.as_ref()).map(|(names, _)| names.as_slice());
-    let refresh = lookup.as_ref().filter(|lookup| lookup.is_refreshing).map(|_| "soon");
+        .await;
+    let (requesters, refresh) = (lookup.value().map(Vec::as_slice), lookup.refresh());
     let body = html! {
         (render_loan_summary(strings, &view))
         (loan_actions::render_loan_forms(&session, &view))
         (principal_chart(strings, &view, &events))
         h2 { (strings.instalments) }
-        (render_instalments(strings, &view))
+        (render_instalments(&view.loan, view.ledger))
         (render_toolbar(&document_links(&session, &view, &loan_param)))
         h2 { (strings.events) }
         div #events data-live=[refresh] {
@@ -96,7 +92,7 @@ fn render_loan_summary(strings: &Staff, view: &LoanWithCurrency) -> Html {
     let is_fixed_debt = loan.given_up.is_some() || loan.takings.is_some();
     let owed_label = if is_fixed_debt { servicing.still_owed } else { strings.settles_today };
     let mut metrics = vec![
-        (owed_label, html! { (money(*ledger, amount_owed(loan))) " " small { (currency(*ledger)) } }),
+        (owed_label, show::render_amount(*ledger, amount_owed(loan))),
         (strings.past_due, html! { span.bad-word[overdue.0 > 0] { (amount(overdue)) } }),
         (strings.principal_owed, amount(owed.principal)),
     ];
@@ -108,10 +104,7 @@ fn render_loan_summary(strings: &Staff, view: &LoanWithCurrency) -> Html {
     let written_off = loan.given_up.as_ref().map(fen_workflows::loan::ComponentAmounts::total);
     let percent = |rate: Option<&str>| html! { @if let Some(rate) = rate { (rate) " %" } };
     let terms = [
-        (
-            strings.account,
-            show::account_with_holder(AccountId::new(parse_id(&loan.account_id).unwrap_or_default())),
-        ),
+        (strings.account, show::account_with_holder(show::account_id(&loan.account_id))),
         (strings.product, show::product_link(&loan.product_id)),
         (strings.rate, html! { (show::format_loan_price(loan)) }),
         (servicing.rate_since, loan.rate_since.as_ref().map_or_default(show::render_date_cell)),
@@ -179,37 +172,6 @@ fn resample_at_equal_intervals(changes: &[(String, i128)]) -> Vec<(String, i128)
     (0..=days.div_ceil(step)).filter_map(sample).collect()
 }
 
-pub(super) fn render_instalments(strings: &Staff, view: &LoanWithCurrency) -> Html {
-    let LoanWithCurrency { loan, ledger } = view;
-    let sum = |minor: MinorUnits| money(*ledger, minor.0);
-    let row = |row: &InstalmentView| {
-        let state = instalment_state(loan, row);
-        let due = html! {
-            (show::render_date_cell(&row.due_on)) @if state != "open" { " " (show::status_badge(state)) }
-            @if row.kind != "instalment" { " " (show::localized_ledger_term(&row.kind)) }
-        };
-        // The total due minus the columns after it equals the outstanding amount. Less common amounts get a
-        // column only if some row is non-zero.
-        let rare = |name, minor: MinorUnits| Cell::amount(name, sum(minor)).optional(minor.0 != 0);
-        [
-            Cell::number(strings.number, row.n),
-            Cell::text(strings.due_on, due),
-            Cell::amount(strings.principal, sum(row.due.principal)),
-            Cell::amount(strings.interest, sum(row.due.interest)),
-            rare(strings.fees, MinorUnits(row.due.fees.0 + row.due.penalties.0)),
-            Cell::amount(strings.total, sum(row.due.total())),
-            rare(strings.subsidised, row.subsidised),
-            rare(strings.waived, row.waived.total()),
-            rare(strings.written_off, row.written_off.total()),
-            Cell::amount(strings.paid_in_all, sum(row.paid.total())),
-            rare(strings.paid_early, row.paid_early.total()),
-            rare(strings.paid_late, row.paid_late.total()),
-            Cell::amount(strings.outstanding, sum(row.outstanding.total())),
-        ]
-    };
-    render_table(loan.instalments.iter().map(row))
-}
-
 fn render_event_timeline(
     session: &Session,
     view: &LoanWithCurrency,
@@ -221,10 +183,10 @@ fn render_event_timeline(
     let rows = events.iter().enumerate().rev().map(|(index, event)| {
         let written_off = moved.amounts.get(index).copied().flatten();
         let amount = Some(event.paid_amount()).filter(|paid| *paid > 0).or(written_off);
-        let amount = amount.map(|minor| money(view.ledger, i128::try_from(minor).unwrap_or(i128::MAX)));
+        let amount = amount.map(|minor| unsigned_money(view.ledger, minor));
         let is_reversed = event.is_reversed(events);
         [
-Cell::text(strings.day, show::render_date_cell(&event.value_date)),
+Cell::date(strings.day, &event.value_date),
 Cell::text(strings.event, html! { (show::localized_ledger_term(event.name)) @if is_reversed { " (" (strings.reversed) ")" } }),
 Cell::number(strings.amount, amount.unwrap_or_default()),
 Cell::text(strings.postings, render_postings(view, &event.postings)),
@@ -235,11 +197,6 @@ Cell::text(strings.action, html! { @if event.is_reversible() && !is_reversed { (
     render_table(rows)
 }
 
-/// Returns the loan component that a posting affects.
-fn posting_loan_component(debit: AccountId, credit: AccountId) -> Option<&'static str> {
-    show::loan_component_label(debit).or(show::loan_component_label(credit))
-}
-
 /// Renders the purpose of each posting. The borrower's account is implied, and any other payer or payee is named.
 fn render_postings(view: &LoanWithCurrency, postings: &[Transfer]) -> Html {
     let (ledger, borrower) = (view.ledger, parse_id(&view.loan.account_id).unwrap_or_default());
@@ -248,11 +205,11 @@ fn render_postings(view: &LoanWithCurrency, postings: &[Transfer]) -> Html {
     html! {
         @for posting in postings {
             @let (debit, credit) = (posting.debit_account_id, posting.credit_account_id);
-            @let sum = money(ledger, i128::try_from(posting.amount.get()).unwrap_or(i128::MAX));
+            @let sum = unsigned_money(ledger, posting.amount.get());
             div {
                 @match (fen_ledger::control_role(debit), fen_ledger::control_role(credit)) {
                     (Some(role), None) | (None, Some(role)) => {
-                        (posting_loan_component(debit, credit).unwrap_or(&show::localized_ledger_term(role)))
+                        ([debit, credit].into_iter().find_map(show::loan_component_label).unwrap_or(&show::localized_ledger_term(role)))
                         @if let Some(other) = [debit, credit].into_iter().find(|account| is_other(*account)) { " (" (show::account_with_holder(other)) ")" }
                     },
                     (Some(_), Some(_)) | (None, None) => { (show::account_with_holder(debit)) " → " (show::account_with_holder(credit)) },

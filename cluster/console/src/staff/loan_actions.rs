@@ -1,12 +1,12 @@
 //! The actions that a loan officer or teller can perform on a loan. Each form maps to a `fen exec` command.
 
 use super::forms::{
-    ActionError, Done, FormError, FormFieldKind, FormInput, PageResult, check_outcome, rejected_page,
-    run_form,
+    Done, FormFieldKind, FormInput, PageResult, check_outcome, choices, rejected_page, run_form,
 };
 use super::loan_quotes;
 use super::loan_view::{LoanWithCurrency, load_loan};
 use super::show::{self, parse_path_id};
+use crate::error::Error;
 use crate::i18n::{MessageCatalog, fill};
 use crate::layout;
 use crate::named::Named;
@@ -20,7 +20,7 @@ use fen_connection::Connection;
 use fen_ledger::{BusinessDate, LoanNumber};
 use fen_terms::Day;
 use fen_terms::shown::money;
-use fen_workflows::formatting::format_id;
+use fen_workflows::formatting::{format_id, parse_id};
 use fen_workflows::input;
 use fen_workflows::loan::{LoanResponse, repayment_allocation};
 use fen_workflows::order::{CommandOutcome, execute_loan_command, submit_loan_event};
@@ -95,7 +95,7 @@ impl LoanForm {
 
 /// Renders the forms that are available for a loan.
 pub(super) fn render_loan_forms(session: &Session, view: &LoanWithCurrency) -> Html {
-    let loan = super::lending::loan_id(&view.loan);
+    let loan = parse_id(&view.loan.id).unwrap_or_default();
     layout::render_action_row(&html! {
         @for kind in LoanForm::all() {
             @if kind.is_offered(session, &view.loan) {
@@ -122,24 +122,23 @@ fn render_loan_form(
     let strings = &session.messages().staff_pages;
     let (loan, ledger, servicing) = (&view.loan, view.ledger, &session.messages().loan_servicing);
     let reason = || input.render_optional_field(strings.reason, "reason", FormFieldKind::Text, "");
-    let debts = [
-        ("interest".to_owned(), strings.interest.to_owned()),
-        ("principal".to_owned(), strings.principal.to_owned()),
-    ];
-    let kinds =
-        [("fee".to_owned(), strings.fee.to_owned()), ("penalty".to_owned(), strings.penalty.to_owned())];
+    let debts = choices([("interest", strings.interest), ("principal", strings.principal)]);
+    let kinds = choices([("fee", strings.fee), ("penalty", strings.penalty)]);
     let amount = |initial: &str| {
         input.render_required_field(strings.amount, "amount", FormFieldKind::Amount(ledger), initial)
     };
+    let payer = || input.render_optional_field(strings.from_account, "from", FormFieldKind::Text, "");
     let fields = match kind {
-        LoanForm::Repay => return render_repayment_form(session, view, input),
+        LoanForm::Repay => {
+            html! { (input.render_optional_field(strings.amount, "amount", FormFieldKind::Amount(ledger), "")) (payer()) }
+        }
         LoanForm::Prepay => html! {
             p.quiet { (session.messages().customer_pages.prepay_help) }
             (amount(""))
-            (input.render_optional_field(strings.from_account, "from", FormFieldKind::Id, ""))
+            (payer())
         },
         LoanForm::Sell => html! {
-            (input.render_required_field(session.messages().customer_pages.buyer, "owner", FormFieldKind::Id, ""))
+            (input.render_required_field(session.messages().customer_pages.buyer, "owner", FormFieldKind::Text, ""))
             (input.render_optional_field(servicing.sale_price, "price", FormFieldKind::Amount(ledger), ""))
         },
         LoanForm::WaiveDebt => html! {
@@ -151,12 +150,10 @@ fn render_loan_form(
         LoanForm::Settle => html! {
             p.quiet { (fill!(servicing.settle_help, payoff = money(ledger, loan.payoff.0))) }
             (input.render_required_field(servicing.agreed_amount, "amount", FormFieldKind::Amount(ledger), ""))
-            (input.render_optional_field(strings.from_account, "from", FormFieldKind::Id, ""))
+            (payer())
             (reason())
         },
-        LoanForm::RecoverAfterWriteOff => {
-            html! { (amount("")) (input.render_optional_field(strings.from_account, "from", FormFieldKind::Id, "")) }
-        }
+        LoanForm::RecoverAfterWriteOff => html! { (amount("")) (payer()) },
         LoanForm::RefundOverpayment => {
             html! { (amount(&fen_workflows::formatting::format_amount_for_input(ledger, loan.overpaid.0.unsigned_abs()))) }
         }
@@ -194,27 +191,16 @@ fn render_loan_form(
         (fields)
         (input.render_optional_field(strings.value_date, "on", FormFieldKind::Date, ""))
         button class=[is_destructive.then_some("grave")] { (kind.title()) }
+        @if kind == LoanForm::Repay {
+            button.plain name="how" value="due" { (strings.repay_due) }
+            button.plain name="how" value="all" { (fill!(strings.settle_all, payoff = money(ledger, loan.payoff.0))) }
+        }
     };
     layout::render_post_form(session, &form_action_url(loan, kind), &body)
 }
 
-fn render_repayment_form(session: &Session, view: &LoanWithCurrency, input: FormInput<'_>) -> Html {
-    let strings = &session.messages().staff_pages;
-    let (loan, ledger) = (&view.loan, view.ledger);
-    let all = fill!(strings.settle_all, payoff = money(ledger, loan.payoff.0));
-    let body = html! {
-        (input.render_optional_field(strings.amount, "amount", FormFieldKind::Amount(ledger), ""))
-        (input.render_optional_field(strings.from_account, "from", FormFieldKind::Id, ""))
-        (input.render_optional_field(strings.value_date, "on", FormFieldKind::Date, ""))
-        button name="how" value="amount" { (strings.repay) }
-        button.plain name="how" value="due" { (strings.repay_due) }
-        button.plain name="how" value="all" { (all) }
-    };
-    layout::render_post_form(session, &form_action_url(loan, LoanForm::Repay), &body)
-}
-
 fn form_action_url(loan: &LoanResponse, kind: LoanForm) -> String {
-    format!("/console/loans/{}/{}", format_id(super::lending::loan_id(loan)), kind.name())
+    format!("/console/loans/{}/{}", format_id(parse_id(&loan.id).unwrap_or_default()), kind.name())
 }
 
 /// Renders the form that reverses an event.
@@ -230,12 +216,11 @@ pub(super) fn render_event_reversal_form(session: &Session, loan: &LoanResponse,
     layout::render_post_form(session, &form_action_url(loan, LoanForm::Reverse), &fields)
 }
 
-fn parse_reschedule(form: &PostedForm, loan: &LoanResponse) -> Result<Reschedule, ActionError> {
+fn parse_reschedule(form: &PostedForm, loan: &LoanResponse) -> Result<Reschedule, Error> {
     let periods = form.optional("periods", PostedForm::count)?;
     let (from, to) =
         (form.optional("from_day", PostedForm::date)?, form.optional("to_day", PostedForm::date)?);
-    let rate =
-        form.optional("rate", |form, field| input::parse_percent_field(field, form.field_text(field)))?;
+    let rate = form.optional("rate", PostedForm::percent)?;
     // A new rate with a new term is a new schedule, which needs a first due date.
     let next =
         loan.instalments.iter().find(|row| row.due_on > loan.as_of && rate.is_some() && periods.is_some());
@@ -243,22 +228,22 @@ fn parse_reschedule(form: &PostedForm, loan: &LoanResponse) -> Result<Reschedule
     Ok(Reschedule {
         periods,
         // The form's field names for the instalment dates differ from the command's.
-        shift: input::due_date_shift(from, to)
-            .map_err(|error| FormError::for_field(&(error.field + "_day"), error.reason))?,
+        shift: input::due_date_shift(from, to).map_err(|error| {
+            Error::for_field(
+                &(error.field + "_day"),
+                MessageCatalog::current().loan_servicing.needs_both_dates,
+            )
+        })?,
         rate,
         first_due_on: first_due_on.map(BusinessDate::from),
         ..Reschedule::default()
     })
 }
 
-fn parse_repayment(form: &PostedForm, loan: LoanNumber, ledger: u32) -> Result<Repayment, ActionError> {
+fn parse_repayment(form: &PostedForm, loan: LoanNumber, ledger: u32) -> Result<Repayment, Error> {
     let amount = match form.field_text("how") {
         "due" | "all" if !form.field_text("amount").is_empty() => {
-            return Err(FormError::for_field(
-                "amount",
-                MessageCatalog::current().staff_pages.amount_not_used,
-            )
-            .into());
+            return Err(Error::for_field("amount", MessageCatalog::current().staff_pages.amount_not_used));
         }
         "due" => RepaymentAmount::Due,
         "all" => RepaymentAmount::FullBalance,
@@ -275,8 +260,8 @@ fn submit(
     form: &PostedForm,
     kind: LoanForm,
     view: &LoanWithCurrency,
-) -> Result<CommandOutcome, ActionError> {
-    let (loan, ledger) = (super::lending::loan_id(&view.loan), view.ledger);
+) -> Result<CommandOutcome, Error> {
+    let (loan, ledger) = (parse_id(&view.loan.id).unwrap_or_default(), view.ledger);
     let payer = || form.optional("from", PostedForm::object_id).map(input::payer_account_id);
     let (amount, on) = (|| form.amount("amount", ledger), || form.optional("on", PostedForm::date));
     let charge_kind = || form.choice("kind", &ChargeKind::ALL, ChargeKind::name);
@@ -318,13 +303,13 @@ fn submit(
 }
 
 /// Executes a form's action and describes its effect.
-fn send(books: &dyn Connection, form: &PostedForm, kind: LoanForm, id: u128) -> Result<Done, ActionError> {
+fn send(books: &dyn Connection, form: &PostedForm, kind: LoanForm, id: u128) -> Result<Done, Error> {
     let (strings, loan) = (&MessageCatalog::current().staff_pages, format_id(id));
-    let missing = || FormError::for_field("", fill!(strings.no_loan, loan));
+    let missing = || Error::for_field("", fill!(strings.no_loan, loan));
     let before = load_loan(books, id)?.ok_or_else(missing)?;
     let outcome = submit(books, form, kind, &before)?;
     if form.field_text("how") == "due" && outcome.status == "amount_must_not_be_zero" {
-        return Err(FormError::for_field("", strings.nothing_due).into());
+        return Err(Error::for_field("", strings.nothing_due));
     }
     let outcome = check_outcome(outcome)?;
     let (after, ledger) = (books.loan(LoanNumber(id))?.ok_or_else(missing)?, before.ledger);
@@ -353,12 +338,14 @@ pub(super) async fn handle_loan_action(
     let kind = LoanForm::from_name(&name)?;
     let loan = parse_path_id(&loan_param)?;
     let back = format!("/console/loans/{}", format_id(loan));
-    let error = match run_form(&posted, &back, move |books, form| send(books, form, kind, loan)).await? {
+    let error = match run_form(&posted, &back, move |books, form| send(books, form, kind, loan)).await {
         Ok(page) => return Ok(page),
-        Err(error) => error,
+        Err(error) => error.into_form_rejection()?,
     };
     let found = session.query_ledger(move |books| load_loan(books, loan)).await?;
-    Ok(rejected_page(&posted, kind.title(), &back, &error, |input| {
-        found.map_or_default(|view| render_loan_form(session, &view, kind, input))
-    }))
+    rejected_page(&posted, kind.title(), &back, error, |input| {
+        found.map_or_default(
+            |view| html! { (view.render_amounts_owed()) (render_loan_form(session, &view, kind, input)) },
+        )
+    })
 }

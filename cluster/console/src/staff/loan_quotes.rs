@@ -5,14 +5,14 @@ use super::loan_view::load_loan;
 use super::show::{self, parse_path_id};
 use crate::components::render_labelled_values;
 use crate::error::Error;
-use crate::i18n::{MessageCatalog, fill, rejection_field_and_message};
-use crate::layout::{self, MessageSeverity, render_key_metrics};
+use crate::i18n::{MessageCatalog, fill, status_message};
+use crate::layout::{self, render_error, render_key_metrics};
 use crate::session::Session;
 use axum::extract::Path;
 use fen_connection::report_query;
 use fen_json::loan_queries::{LoanQuoteResponse, PayoffQuoteRequest};
 use fen_ledger::LoanNumber;
-use fen_terms::shown::{currency, money};
+use fen_terms::shown::money;
 use fen_workflows::formatting::format_id;
 use maud::{Html, html};
 
@@ -49,7 +49,7 @@ pub(super) async fn payoff_quote_page(session: Session, Path(loan_param): Path<S
         @if quote.status == "created" {
             (render_payoff_amounts(ledger, &quote))
         } @else {
-            (layout::render_message(MessageSeverity::Error, &html! { p role="alert" { (rejection_field_and_message(&quote.status).1) } }))
+            (render_error(status_message(&quote.status)))
         }
     };
     Ok(layout::page(&session, strings.payoff_quote, &body))
@@ -69,7 +69,7 @@ fn render_payoff_amounts(ledger: u32, quote: &LoanQuoteResponse) -> Html {
     let parts = parts.map(|(name, minor)| (name, html! { @if minor != 0 { (money(ledger, minor)) } }));
     let label = fill!(strings.payoff_on, day = quote.on);
     html! {
-        (render_key_metrics(&[(label.as_str(), html! { (money(ledger, quote.payoff.0)) " " small { (currency(ledger)) } })]))
+        (render_key_metrics(&[(label.as_str(), show::render_amount(ledger, quote.payoff.0))]))
         (render_labelled_values(&parts))
         p.quiet { (strings.quote_help) }
     }

@@ -36,7 +36,7 @@ pub(super) async fn render_account_opening_form(
         (input.render_required_field(strings.currency, "currency", FormFieldKind::Text, &currency))
         @if !products.is_empty() { (input.render_select(people.deposit_product, "product_id", &products, "")) }
         // Only users who may set limits can grant an overdraft.
-        @if session.has_permission(Permission::Lend) { (input.render_optional_field(strings.overdraft, "limit", FormFieldKind::AmountInSelectedCurrency, "")) }
+        @if session.has_permission(Permission::Lend) { (input.render_optional_field(strings.overdraft, "limit", FormFieldKind::Decimal, "")) }
         button.plain[customer.is_some()] { (strings.open_account) }
     };
     html! {

@@ -7,49 +7,29 @@ use crate::session::Session;
 use fen_access::role::Permission;
 use maud::{Html, html};
 
-/// Renders the form for paying from an account.
+/// Renders the form that pays from an account, or that reserves funds on it.
 pub(super) fn render_payment_form(
     session: &Session,
     account: &str,
     ledger: u32,
+    is_reservation: bool,
     input: FormInput<'_>,
 ) -> Html {
-    let strings = &session.messages().staff_pages;
-    let fields = html! {
-        (payment_fields(session, ledger, input, session.customer_file.is_some()))
-        button { (strings.pay) }
-    };
-    layout::render_post_form(session, &format!("/console/accounts/{account}/pay"), &fields)
-}
-
-/// Renders the form for reserving funds on an account.
-pub(super) fn render_reserve_funds_form(
-    session: &Session,
-    account: &str,
-    ledger: u32,
-    input: FormInput<'_>,
-) -> Html {
-    let strings = &session.messages().staff_pages;
-    let fields = html! {
-        (payment_fields(session, ledger, input, false))
-        (input.render_optional_field(strings.hours, "hours", FormFieldKind::Integer, ""))
-        button { (strings.reserve) }
-    };
-    layout::render_post_form(session, &format!("/console/accounts/{account}/reserve"), &fields)
-}
-
-fn payment_fields(session: &Session, ledger: u32, input: FormInput<'_>, has_purpose: bool) -> Html {
     let (strings, people) = (&session.messages().staff_pages, &session.messages().customer_pages);
-    html! {
+    let (verb, title) = if is_reservation { ("reserve", strings.reserve) } else { ("pay", strings.pay) };
+    let fields = html! {
         input type="hidden" name="ledger" value=(ledger);
         (input.render_required_field(people.payee, "to", FormFieldKind::Text, ""))
         (input.render_required_field(strings.amount, "amount", FormFieldKind::Amount(ledger), ""))
-        @if has_purpose {
+        @if !is_reservation && session.customer_file.is_some() {
             (render_request_id_field(session))
             (input.render_optional_field(people.purpose, "purpose", FormFieldKind::Text, ""))
         }
         (input.render_optional_field(strings.reference, "reference", FormFieldKind::Text, ""))
-    }
+        @if is_reservation { (input.render_optional_field(strings.hours, "hours", FormFieldKind::Integer, "")) }
+        button { (title) }
+    };
+    layout::render_post_form(session, &format!("/console/accounts/{account}/{verb}"), &fields)
 }
 
 /// Renders the forms that post or release a reservation.
@@ -59,7 +39,7 @@ pub(super) fn render_post_and_void_forms(session: &Session, reservation: &str) -
         return html! {};
     }
     let pay = html! {
-        (FormInput::default().render_optional_field(labels.amount_or_all, "amount", FormFieldKind::AmountInSelectedCurrency, ""))
+        (FormInput::default().render_optional_field(labels.amount_or_all, "amount", FormFieldKind::Decimal, ""))
         button { (labels.pay) }
     };
     html! {

@@ -1,10 +1,9 @@
 //! Closes a month or a quarter. Afterwards no entry can have a value date in that period.
 
-use super::forms::{
-    ActionError, Done, FormError, FormFieldKind, FormInput, PageResult, rejected_page, run_action,
-};
+use super::forms::{FormFieldKind, FormInput, PageResult, check_outcome, rejected_page, run_action};
 use super::{review, show};
 use crate::bank_settings::BankSettings;
+use crate::error::Error;
 use crate::i18n::{MessageCatalog, fill};
 use crate::layout;
 use crate::posted::{PostedForm, redirect_with_flash};
@@ -40,49 +39,43 @@ pub(super) fn render_close_month_form(
 }
 
 /// Parses the form's table of exchange rates, if it has one.
-fn parse_rates(form: &PostedForm, chart: Option<&Chart>) -> Result<Option<ExchangeRates>, FormError> {
+fn parse_rates(form: &PostedForm, chart: Option<&Chart>) -> Result<Option<ExchangeRates>, Error> {
     let Some(file) = form.uploaded_file("rates") else { return Ok(None) };
-    let chart =
-        chart.ok_or_else(|| FormError::for_field("rates", MessageCatalog::current().reports.no_chart))?;
+    let chart = chart.ok_or_else(|| Error::for_field("rates", MessageCatalog::current().reports.no_chart))?;
     ExchangeRates::parse(chart.currency, &file.bytes).map(Some).map_err(|errors| {
         let errors: Vec<String> = errors.iter().map(ToString::to_string).collect();
-        FormError::for_field("rates", format!("{}: {}", file.name, errors.join("; ")))
+        Error::for_field("rates", format!("{}: {}", file.name, errors.join("; ")))
     })
 }
 
-fn close_period(
-    books: &dyn Connection,
-    form: &PostedForm,
-    chart: Option<&Chart>,
-) -> Result<Done, ActionError> {
+fn close_period(books: &dyn Connection, form: &PostedForm, chart: Option<&Chart>) -> PageResult {
     let strings = &MessageCatalog::current().customer_pages;
     let (last_day, rates) = (form.date("through")?, parse_rates(form, chart)?);
     let facts = html! {
         p.request { b { (strings.close_month) } " · " (strings.close_month_through) " " (last_day) }
         @if let Some(file) = form.uploaded_file("rates") { p { (fill!(strings.will_revalue, file = file.name)) } }
     };
-    review::confirm(form, "/console/", &facts, || review::render_warning(strings.close_month_help))?;
+    review::confirm(form, "/console/day-end", &facts, || review::render_warning(strings.close_month_help))?;
     let end = PeriodEnd { last_day, chart, rates: rates.as_ref() };
     let closed = end.close(books).map_err(|error| match error {
-        CloseError::MissingRates => {
-            ActionError::from(FormError::for_field("rates", fill!(strings.positions_need_rates, last_day)))
-        }
+        CloseError::MissingRates => Error::for_field("rates", fill!(strings.positions_need_rates, last_day)),
         CloseError::RevaluationRejected(error) | CloseError::Accounting(error) => error.into(),
         CloseError::Command(error) => error.into(),
     })?;
     let mut sentences = vec![fill!(strings.month_closed, posted = last_day)];
     sentences.extend(closed.is_revalued.then(|| fill!(strings.positions_revalued, last_day)));
     sentences.extend(closed.omissions.iter().map(|omission| format!("{omission}.")));
-    Done::of(closed.outcome, "/console/?as=accounts", &sentences.join(" "))
+    check_outcome(closed.outcome)?;
+    Ok(redirect_with_flash(&form.session, "/console/day-end", &sentences.join(" ")))
 }
 
 pub(super) async fn close_accounting_period(posted: PostedForm) -> PageResult {
     let strings = &posted.session.messages().customer_pages;
     let chart = BankSettings::current().chart_of_accounts.clone();
-    Ok(match run_action(&posted, move |books, form| close_period(books, form, chart.as_deref())).await? {
-        Ok(done) => redirect_with_flash(&posted.session, &done.page, &done.message),
-        Err(error) => rejected_page(&posted, strings.close_month, "/console/", &error, |input| {
+    let result = run_action(&posted, move |books, form| close_period(books, form, chart.as_deref())).await;
+    result.or_else(|error| {
+        rejected_page(&posted, strings.close_month, "/console/day-end", error, |input| {
             render_close_month_form(&posted.session, None, input)
-        }),
+        })
     })
 }

@@ -3,9 +3,10 @@
 //! **Invariant.** An account is picked only if it is the sole match and the text names it in full. Otherwise the form
 //! returns with the matches, and the user chooses.
 
-use super::forms::{ActionError, FormError, require_account};
+use super::forms::require_account;
 use super::show;
 use crate::bank_settings::BankSettings;
+use crate::error::Error;
 use crate::i18n::fill;
 use crate::posted::PostedForm;
 use fen_book::{Account, AccountFlags, AccountId};
@@ -37,7 +38,7 @@ pub(super) fn pick_account(
     field: &str,
     ledger: Option<u32>,
     own: &[Account],
-) -> Result<Account, ActionError> {
+) -> Result<Account, Error> {
     let (text, messages) = (form.field_text(field), form.session.messages());
     let bracketed = text.strip_suffix(']').and_then(|text| show::read(text.rsplit_once('[')?.1));
     if let Some(number) = bracketed {
@@ -56,8 +57,7 @@ pub(super) fn pick_account(
         [] => fill!(messages.customer_pages.no_matching_account, text),
         _ => fill!(messages.customer_pages.choose_account, text),
     };
-    let choices = describe_candidates(form, &candidates, own)?;
-    Err(FormError { choices, ..FormError::for_field(field, message) }.into())
+    Err(Error::with_choices(field, message, describe_candidates(form, &candidates, own)?))
 }
 
 fn match_own_accounts(text: &str, own: &[Account]) -> Vec<Candidate> {

@@ -1,22 +1,19 @@
-//! The loan portfolio page: ageing, classes and provisions, and vintages, as charts with tables. It covers
-//! one product, or all products by currency.
+//! The loan portfolio page: ageing, classes and provisions. It covers one product, or all products by currency.
 
 use super::forms::PageResult;
 use super::show;
-use crate::charts::{self, Chart, Series};
-use crate::components::{StatusColour, render_badge, render_share_bar};
+use crate::components::{StatusColour, render_badge, render_share_bar, render_toolbar};
 use crate::error::Error;
 use crate::i18n::Staff;
 use crate::layout::{self, render_key_metrics};
 use crate::session::Session;
-use crate::sum_cache::FreshnessPolicy;
 use crate::table::{Cell, render_table};
 use fen_access::role::Permission;
 use fen_book::loan::bank_days::explicit_value_date;
 use fen_book::loan::classes::Class;
 use fen_book::loan::money::Money;
 use fen_book::{LoanNumber, ProductNumber, Transfer};
-use fen_ledger::reports::{AGEING_BUCKETS, LoanGroupTotals, Portfolio, ProductPortfolio, Vintage};
+use fen_ledger::reports::{AGEING_BUCKETS, LoanGroupTotals, Portfolio, ProductPortfolio};
 use fen_terms::shown::{count, currency, money};
 use fen_workflows::customer;
 use fen_workflows::formatting::format_percentage;
@@ -27,21 +24,17 @@ use maud::{Html, html};
 /// The number of recent disbursements that are listed.
 const RECENT_DISBURSEMENTS_MAX: u32 = 10;
 
-/// The maximum number of months in the vintage chart.
-const CHART_MONTHS_MAX: usize = 24;
-
 pub(super) async fn portfolio_page(session: Session) -> PageResult {
     let strings = &session.messages().staff_pages;
     let selected = session.parameter("product").to_owned();
     let product = if selected.is_empty() { None } else { Some(show::parse_path_id(&selected)?) };
     let shows_loans = session.has_permission(Permission::ReadCustomers) && product.is_none();
-    let portfolio = session
-        .cached_totals("portfolio", FreshnessPolicy::UntilChanged, |connection| connection.portfolio());
+    let portfolio = session.cached_totals("portfolio", |connection| connection.portfolio());
     let recent = async {
         if !shows_loans {
             return Ok(None);
         }
-        let found = session.cached_totals("lately", FreshnessPolicy::UntilChanged, |connection| {
+        let found = session.cached_totals("lately", |connection| {
             customer::recent_disbursements(connection, RECENT_DISBURSEMENTS_MAX)
         });
         found.await.map(Some)
@@ -52,6 +45,7 @@ pub(super) async fn portfolio_page(session: Session) -> PageResult {
             p.quiet { (show::product_name(&selected)) " · " (show::render_link("/console/portfolio", strings.all_products)) }
         }
         (show::render_cached_aggregate("sums", &portfolio, |portfolio| render_portfolio(strings, portfolio, product)))
+        (render_toolbar(&[(format!("/console/reports?report=vintages&product={selected}"), session.messages().reports.vintage_curves)]))
         @if let Some(recent) = &recent {
             (show::render_cached_aggregate("lately", recent, |recent| html! {
                 @if !recent.is_empty() { h2 { (strings.recent_disbursements) } (disbursements_table(strings, recent)) }
@@ -64,9 +58,7 @@ pub(super) async fn portfolio_page(session: Session) -> PageResult {
 /// Renders the ageing of each currency that has overdue loans.
 pub(super) async fn render_overdue_counts(session: &Session) -> Result<Html, Error> {
     let strings = &session.messages().staff_pages;
-    let sum = session
-        .cached_totals("portfolio", FreshnessPolicy::UntilChanged, |connection| connection.portfolio())
-        .await?;
+    let sum = session.cached_totals("portfolio", |connection| connection.portfolio()).await?;
     Ok(show::render_cached_aggregate("late", &sum, |portfolio| {
         let mut all = totals_by_currency(&portfolio.products);
         all.retain(|totals| totals.by_days_past_due.iter().skip(1).any(|slice| slice.loans > 0));
@@ -104,7 +96,7 @@ fn disbursements_table(strings: &Staff, transfers: &[Transfer]) -> Html {
     let row = |transfer: &Transfer| {
         let day = explicit_value_date(transfer).map_or_else(String::new, |day| day.to_string());
         [
-            Cell::text(strings.day, show::render_date_cell(day)),
+            Cell::date(strings.day, day),
             Cell::text(strings.loan, show::loan_link(LoanNumber(transfer.user_data_128))),
             Cell::text(strings.account, show::account_with_holder(transfer.credit_account_id)),
             Cell::amount(strings.amount, show::money(transfer.ledger.get(), transfer.amount.get())),
@@ -139,7 +131,7 @@ fn render_totals(strings: &Staff, totals: &LoanTotalsInCurrency) -> Html {
             (render_ageing(strings, strings.ageing, totals))
         (render_portfolio_breakdown(strings, ledger, (strings.classes, strings.class), &classes, &totals.by_risk_class))
         }
-        (render_vintages(strings, totals))
+
     }
 }
 
@@ -162,46 +154,6 @@ Cell::amount(strings.provisions, money(ledger, slice.provision.get())),
 ]
     });
     html! { div { h3 { (title) } (render_table(rows)) } }
-}
-
-/// Renders loans by the month of their first draw, with the share of the drawn amount that is now overdue.
-fn render_vintages(strings: &Staff, totals: &LoanTotalsInCurrency) -> Html {
-    if totals.vintages.is_empty() {
-        return html! {};
-    }
-    let ledger = totals.ledger;
-    let money = |sum: Money| html! { (money(ledger, sum.get())) };
-    let skipped = totals.vintages.len().saturating_sub(CHART_MONTHS_MAX);
-    let latest: Vec<_> = totals.vintages.iter().skip(skipped).collect();
-    let labels: Vec<String> = latest.iter().map(|((year, month), _)| format!("{year}-{month:02}")).collect();
-    // In hundredths of a percent, so that even a few overdue loans are visible.
-    let share =
-        |part: Money, vintage: &Vintage| (part.get() * 10_000).checked_div(vintage.drawn.get()).unwrap_or(0);
-    let series = |name: &str, of: fn(&Vintage) -> Money| Series {
-        name: name.to_owned(),
-        values: latest.iter().map(|(_, vintage)| share(of(vintage), vintage)).collect(),
-    };
-    let series = [
-        series(strings.late_30, |vintage| vintage.principal_past_due_30),
-        series(strings.late_90, |vintage| vintage.principal_past_due_90),
-        series(strings.written_off, |vintage| vintage.written_off),
-    ];
-    let show = |value: i128| format!("{}.{:02} %", value / 100, value % 100);
-    let rows = labels.iter().zip(&latest).rev().map(|(month, (_, vintage))| {
-        [
-            Cell::text(strings.month, show::render_date_cell(month)),
-            Cell::amount(strings.loans, count(vintage.loans)),
-            Cell::amount(strings.drawn, money(vintage.drawn)),
-            Cell::amount(strings.outstanding, money(vintage.principal)),
-            Cell::amount(strings.late_30, money(vintage.principal_past_due_30)),
-            Cell::amount(strings.late_90, money(vintage.principal_past_due_90)),
-            Cell::amount(strings.written_off, money(vintage.written_off)),
-        ]
-    });
-    html! {
-        (charts::render_bar_chart(&Chart { title: strings.vintages, x_axis_labels: &labels, series: &series, format_value: &show, page_shows_values: true }))
-        (render_table(rows))
-    }
 }
 
 fn render_products_table(strings: &Staff, products: &[ProductPortfolio]) -> Html {

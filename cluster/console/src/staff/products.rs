@@ -1,20 +1,25 @@
 //! Loan product pages.
 
-use super::forms::PageResult;
+use super::forms::{Done, PageResult, run_setting_form};
 use super::show::{self, parse_path_id};
 use crate::bank_settings::BankSettings;
 use crate::components::{StatusColour, render_badge, render_toolbar};
 use crate::error::Error;
 use crate::i18n::{MessageCatalog, Staff, fill};
 use crate::layout;
+use crate::posted::PostedForm;
 use crate::session::Session;
 use crate::sum_cache::{CachedAggregate, FreshnessPolicy};
 use crate::table::{Cell, render_table};
-use fen_ledger::ProductNumber;
-
+use fen_access::role::Permission;
+use fen_book::TimestampedStatus;
 use fen_connection::{Connection, ConnectionError, StoredProduct};
+use fen_json::product_values::read_product;
+use fen_ledger::ProductNumber;
 use fen_terms::shown::{currency, unsigned_money};
 use fen_workflows::formatting::format_id;
+use fen_workflows::input::dates_as_text;
+use fen_workflows::order::CommandOutcome;
 use maud::{Html, html};
 use serde_json::{Value, json};
 use std::time::Duration;
@@ -36,13 +41,10 @@ pub(super) struct ProductChoice {
 /// Returns the cached products that are open for lending. No page waits for the lookup, and the next page
 /// load has its result.
 pub(super) async fn cached_product_choices(session: &Session) -> Vec<ProductChoice> {
-    let Ok(CachedAggregate { value_with_age: Some((found, _)), .. }) = session
-        .cached_aggregate("products", FreshnessPolicy::FixedDuration(CACHE_TTL), fetch_all_products)
-        .await
-    else {
-        return Vec::new();
-    };
-    let open = found.iter().filter(|product| product["stopped"] != json!(true));
+    let freshness = FreshnessPolicy::FixedDuration(CACHE_TTL);
+    let found = session.cached_aggregate("products", freshness, fetch_all_products).await;
+    let all = found.iter().filter_map(CachedAggregate::value).flatten();
+    let open = all.filter(|product| product["stopped"] != json!(true));
     open.map(|product| build_product_choice(&session.messages().staff_pages, product)).collect()
 }
 
@@ -127,8 +129,7 @@ pub(super) fn build_product_choice(strings: &Staff, product: &Value) -> ProductC
 
 pub(super) async fn products_page(session: Session) -> PageResult {
     let strings = &session.messages().staff_pages;
-    let products =
-        session.cached_totals("products", FreshnessPolicy::UntilChanged, fetch_all_products).await?;
+    let products = session.cached_totals("products", fetch_all_products).await?;
     let row = |product: &Value| {
         let id = product_text_field(product, "id");
         [
@@ -153,11 +154,36 @@ pub(super) async fn products_page(session: Session) -> PageResult {
     let body = html! {
         (show::render_settings_errors())
         (render_toolbar(&[("/console/schedule".to_owned(), strings.calculator)]))
+        @if session.has_permission(Permission::ManageProducts) {
+            (layout::render_file_form(&session, "/console/products", &html! { p.quiet { (strings.register_product_help) } }, strings.register_product))
+        }
         (show::render_cached_aggregate("products", &products, |products| {
             render_table(products.iter().map(row))
         }))
     };
     Ok(layout::page(&session, strings.products, &body))
+}
+
+/// Registers the product in an uploaded file, or its next version.
+pub(super) async fn register_product(posted: PostedForm) -> PageResult {
+    let strings = &posted.session.messages().staff_pages;
+    run_setting_form(&posted, "/console/products", move |books, form| {
+        let invalid = |detail: String| Error::for_field("file", strings.file_rejected).with_detail(&detail);
+        let text = fen_tabular::read_document(&form.required_file()?.bytes[..])
+            .map_err(|error| invalid(error.to_string()))?;
+        let product = read_product(&dates_as_text(
+            fen_tabular::from_toml(&text).map_err(|error| invalid(error.to_string()))?,
+        ))?;
+        let page = format!("/console/products/{}", product.id);
+        let TimestampedStatus { timestamp, status } = books.put_product(product)?;
+        form.session.memory.totals.clear();
+        Done::of(
+            CommandOutcome::from(&TimestampedStatus { timestamp, status: status.name() }),
+            page,
+            strings.product_registered,
+        )
+    })
+    .await
 }
 
 pub(super) async fn load_product(session: &Session, product_param: &str) -> Result<StoredProduct, Error> {

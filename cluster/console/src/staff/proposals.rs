@@ -11,8 +11,7 @@ use fen_access::request::{AccessControlRequest, AccessReply, ProposalView};
 use fen_access::role::Permission;
 use fen_api::Client;
 use fen_api::preview::decode_proposed_command;
-use fen_book::{AccountId, Transfer};
-use fen_ledger::Body;
+use fen_book::AccountId;
 use maud::{Html, html};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use tokio::time::timeout;
@@ -23,21 +22,23 @@ const DESCRIBED_PROPOSALS_MAX: usize = 50;
 /// How long an account's page waits for its proposals.
 const WAITING_LOOKUP_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Describes each proposal as its requester's review did. The others keep the cluster's summary.
+/// Describes each proposal as its requester's review did, and an open one in full if `is_review`. The others keep the cluster's summary.
 pub(super) async fn describe_proposals(
     session: &Session,
     views: &[ProposalView],
+    is_review: bool,
 ) -> Result<Vec<Html>, Error> {
     let proposals: Vec<_> = views.iter().map(|view| view.proposal.clone()).collect();
     let described = session.query_ledger(move |books| {
         let described = proposals.iter().enumerate().map(|(index, proposal)| {
             let command = decode_proposed_command(&proposal.encoded_request)
                 .filter(|_| index < DESCRIBED_PROPOSALS_MAX);
-            let lines = command
-                .map(|command| review::render_command(books, &command))
-                .filter(|lines| !is_blank(lines));
-            lines
-                .unwrap_or_else(|| html! { p { (show::message_with_customer_names(&proposal.description)) } })
+            let lines = command.as_ref().map(|command| review::render_command(books, command)).filter(|lines| !is_blank(lines));
+let reviewed = command.filter(|_| is_review && proposal.is_open_at(now_ms()));
+html! {
+                (lines.unwrap_or_else(|| html! { p { (show::message_with_customer_names(&proposal.description)) } }))
+                @if let Some(command) = reviewed { (review::render_for_approver(books, &command)) }
+            }
         });
         Ok(described.collect())
     });
@@ -75,19 +76,17 @@ pub(super) async fn render_open_proposals(
     let Some(client) = client else { return Ok(html! {}) };
     let mut views = list_proposals(client).await?;
     views.retain(|view| view.proposal.is_open_at(now_ms()) && wanted(view));
-    let descriptions = describe_proposals(session, &views).await?;
+    let descriptions = describe_proposals(session, &views, false).await?;
     Ok(html! { @for (view, description) in views.iter().zip(descriptions) {
         li { a href={ "/console/proposals#" (view.proposal.id) } { (session.messages().staff_pages.proposal) " " (view.proposal.id) } (description) }
     } })
 }
 
-/// Renders an account's payments that await approval. The account's page stays usable without them.
+/// Renders the proposals that name an account. The account's page stays usable without them.
 pub(super) async fn render_waiting_payments(session: &Session, account: AccountId) -> Html {
-    let is_party =
-        move |payment: &Transfer| [payment.debit_account_id, payment.credit_account_id].contains(&account);
     let open = render_open_proposals(session, move |view| {
         let command = decode_proposed_command(&view.proposal.encoded_request);
-        matches!(command, Some(Body::Transfers(payments)) if payments.iter().any(is_party))
+        command.is_some_and(|command| review::named_accounts(&command).contains(&account))
     });
     let items = timeout(WAITING_LOOKUP_TIMEOUT, open).await.ok().and_then(Result::ok).unwrap_or_default();
     html! { @if !is_blank(&items) { h2 { (session.messages().errors.awaiting_approval_title) } ul.people { (items) } } }

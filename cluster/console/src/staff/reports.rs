@@ -8,14 +8,12 @@ mod roll_rates;
 mod vintages;
 
 use super::forms::PageResult;
-use super::loan_filter;
-use super::show;
+use super::{loan_filter, show};
 use crate::components::render_tabs;
 use crate::error::Error;
 use crate::i18n::MessageCatalog;
 use crate::layout;
 use crate::session::{ConsoleState, Session};
-use crate::sum_cache::FreshnessPolicy;
 use axum::Router;
 use axum::routing::get;
 use fen_book::collections::GroupBy;
@@ -88,10 +86,10 @@ async fn reports_page(session: Session) -> PageResult {
 /// Runs and renders a report.
 async fn render(session: &Session, report: RiskReport, request: PortfolioQuery) -> Result<Html, Error> {
     let key = format!("{report:?} {request:?}");
-    let (by, freshness) = (request.group_by, FreshnessPolicy::UntilChanged);
+    let by = request.group_by;
     Ok(match report {
         RiskReport::PortfolioQuality => {
-            let found = session.cached_totals(key, freshness, move |books| {
+            let found = session.cached_totals(key, move |books| {
                 let history = PortfolioQuery {
                     group_by: GroupBy::Total,
                     earlier_month_count: CHART_MONTHS,
@@ -107,14 +105,13 @@ async fn render(session: &Session, report: RiskReport, request: PortfolioQuery) 
             })
         }
         RiskReport::RollRates => {
-            let found = session
-                .cached_totals(key, freshness, move |books| collections::roll_rates(books, request.clone()));
+            let found =
+                session.cached_totals(key, move |books| collections::roll_rates(books, request.clone()));
             show::render_cached_aggregate("report", &found.await?, |rates| roll_rates::render(by, rates))
         }
         RiskReport::Vintages => {
-            let found = session.cached_totals(key, freshness, move |books| {
-                collections::vintage_curves(books, request.clone())
-            });
+            let found =
+                session.cached_totals(key, move |books| collections::vintage_curves(books, request.clone()));
             show::render_cached_aggregate("report", &found.await?, |curves| vintages::render(by, curves))
         }
     })

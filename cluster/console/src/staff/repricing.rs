@@ -1,9 +1,8 @@
 //! Reprices the open loans of a product, by registering a new version of it.
 
-use super::forms::{
-    ActionError, Done, FormError, FormFieldKind, FormInput, PageResult, rejected_page, run_setting_form,
-};
+use super::forms::{Done, FormFieldKind, FormInput, PageResult, rejected_page, run_setting_form};
 use super::show::{self, parse_path_id};
+use crate::error::Error;
 use crate::i18n::{MessageCatalog, fill};
 use crate::layout;
 use crate::posted::PostedForm;
@@ -12,8 +11,6 @@ use axum::extract::Path;
 use fen_access::Operation;
 use fen_connection::Connection;
 use fen_ledger::ProductNumber;
-use fen_terms::Rate;
-use fen_workflows::input;
 use fen_workflows::repricing::{self, NewRate, RepricingError};
 use maud::{Html, html};
 use serde_json::Value;
@@ -38,17 +35,15 @@ pub(super) fn render_form_if_permitted(session: &Session, product: &Value) -> Ht
 
 fn render_repricing_form(session: &Session, product: &str, basis: &str, input: FormInput<'_>) -> Html {
     let (staff, strings) = (&session.messages().staff_pages, &session.messages().loan_servicing);
-    let bases = [("year", staff.a_year), ("day", staff.a_day)];
-    let bases = bases.map(|(name, label)| (name.to_owned(), label.to_owned()));
+
     let fields = html! {
         @if basis == REFERENCE_RATE_BASIS {
             p.quiet { (strings.reprice_floating_help) }
-            input type="hidden" name="basis" value=(REFERENCE_RATE_BASIS);
+            input type="hidden" name="rate_per" value=(REFERENCE_RATE_BASIS);
             (input.render_required_field(strings.new_reference_rate, "rate", FormFieldKind::Text, ""))
         } @else {
             p.quiet { (strings.reprice_fixed_help) }
-            (input.render_required_field(staff.rate_percent, "rate", FormFieldKind::Decimal, ""))
-            (input.render_select(staff.rate_per, "basis", &bases, basis))
+            (input.render_rate_fields(basis, true))
         }
         (input.render_required_field(staff.from_day, "from", FormFieldKind::Date, ""))
         (input.render_optional_field(staff.reason, "reason", FormFieldKind::Text, ""))
@@ -58,20 +53,19 @@ fn render_repricing_form(session: &Session, product: &str, basis: &str, input: F
 }
 
 /// Registers the product's next version, from the form's rate, basis and date.
-fn reprice_product(books: &dyn Connection, form: &PostedForm, id: u128) -> Result<Done, ActionError> {
+fn reprice_product(books: &dyn Connection, form: &PostedForm, id: u128) -> Result<Done, Error> {
     let messages = MessageCatalog::current();
-    let (percent, day) = (|| input::parse_percent_field("rate", form.field_text("rate")), form.date("from")?);
-    let kind_changed = || FormError::for_field("", messages.loan_servicing.rate_kind_changed);
-    let rate = match form.field_text("basis") {
+    let day = form.date("from")?;
+    let kind_changed = || Error::for_field("", messages.loan_servicing.rate_kind_changed);
+    let rate = match form.field_text("rate_per") {
         REFERENCE_RATE_BASIS => NewRate::parse_reference("rate", form.field_text("rate"))?,
-        "year" => NewRate::Fixed(Rate::annual(percent()?)),
-        "day" => NewRate::Fixed(Rate::daily(percent()?)),
-        _ => return Err(kind_changed().into()),
+        "year" | "day" => NewRate::Fixed(form.rate("rate")?),
+        _ => return Err(kind_changed()),
     };
     let outcome =
         repricing::reprice_product(books, ProductNumber(id), rate, day)?.map_err(|error| match error {
             RepricingError::ProductNotFound | RepricingError::UnknownTerms => {
-                FormError::for_field("", fill!(messages.staff_pages.no_product, product = id))
+                Error::for_field("", fill!(messages.staff_pages.no_product, product = id))
             }
             RepricingError::RateIsFixed | RepricingError::RateFloats => kind_changed(),
         })?;
@@ -81,12 +75,11 @@ fn reprice_product(books: &dyn Connection, form: &PostedForm, id: u128) -> Resul
 pub(super) async fn submit(Path(product): Path<String>, posted: PostedForm) -> PageResult {
     let (session, id) = (&posted.session, parse_path_id(&product)?);
     let (back, number) = (format!("/console/products/{id}"), id.to_string());
-    let result =
-        run_setting_form(&posted, &back, move |books, form| reprice_product(books, form, id)).await?;
-    Ok(result.unwrap_or_else(|error| {
-        let title = format!("{}: {}", session.messages().loan_servicing.reprice, show::product_name(&number));
-        rejected_page(&posted, &title, &back, &error, |input| {
-            render_repricing_form(session, &number, posted.field_text("basis"), input)
+    let title = format!("{}: {}", session.messages().loan_servicing.reprice, show::product_name(&number));
+    let result = run_setting_form(&posted, &back, move |books, form| reprice_product(books, form, id)).await;
+    result.or_else(|error| {
+        rejected_page(&posted, &title, &back, error, |input| {
+            render_repricing_form(session, &number, posted.field_text("rate_per"), input)
         })
-    }))
+    })
 }

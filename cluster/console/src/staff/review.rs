@@ -12,12 +12,12 @@
 mod command;
 mod effects;
 
-pub(super) use command::render_command;
+pub(super) use command::{named_accounts, render_command};
 
 use super::show;
 use crate::cookies::encode_hex;
 use crate::error::Error;
-use crate::layout::{self, MessageSeverity};
+use crate::layout;
 use crate::posted::{PostedForm, REVIEWED_FIELD};
 use fen_book::agreement::command::{AgreementAction, AgreementCommand};
 use fen_book::loan::command::LoanReply;
@@ -62,7 +62,7 @@ pub(super) fn confirm(
 
 /// Renders something that the user should notice before confirming.
 pub(super) fn render_warning(text: impl maud::ToHtml) -> Html {
-    layout::render_message(MessageSeverity::Warning, &html! { p role="alert" { (text) } })
+    html! { div role="alert" { (layout::render_warning(text)) } }
 }
 
 /// Runs a form's action. Returns the review page instead of its result, unless the form confirms the review.
@@ -99,6 +99,11 @@ pub(super) fn run_reviewed<T>(
     };
     let result = action(&Interceptor { books, on_write, unsupported: "this write cannot be reviewed" });
     verdict.into_inner().unwrap_or(Ok(())).map(|()| result)
+}
+
+/// Renders what the requester of a command that awaits approval saw below its description, as of now.
+pub(super) fn render_for_approver(books: &dyn Connection, command: &Body) -> Html {
+    html! { (effects::render_loans(books, command)) (effects::render_context(books, command, &Forecast::NeedsApproval)) }
 }
 
 /// What the ledger can say about a command in advance.

@@ -1,9 +1,9 @@
 //! A single search box for customers, accounts, loans, transfers, references and payment files. It also finds
 //! payments by their remittance text.
 
-use super::details;
-use super::forms::PageResult;
-use super::show;
+use super::forms::{FormInput, PageResult};
+use super::opening_form::render_account_opening_form;
+use super::{details, show};
 use crate::error::Error;
 use crate::i18n::{MessageCatalog, fill};
 use crate::layout;
@@ -173,14 +173,13 @@ pub(super) async fn search_page(session: Session) -> PageResult {
     let cursor = session.parameter("from").split_once('-').and_then(|(file_key, at)| {
         Some(SearchCursor { file_key: u128::from_str_radix(file_key, 16).ok()?, offset: at.parse().ok()? })
     });
-    let CustomerMatches { found: customers, missing_shards } =
-        if cursor.is_none() { search_customers(&session, &text).await } else { CustomerMatches::default() };
-    let mut missing_shards: BTreeSet<u32> = missing_shards.into_iter().collect();
-    let found = if cursor.is_none() {
-        search_by_id(&session, &text, &mut missing_shards).await?
-    } else {
-        SearchResults::default()
-    };
+    let (mut customers, mut found, mut missing_shards) =
+        (Vec::new(), SearchResults::default(), BTreeSet::new());
+    if cursor.is_none() {
+        let matches = search_customers(&session, &text).await;
+        (customers, missing_shards) = (matches.found, matches.missing_shards.into_iter().collect());
+        found = search_by_id(&session, &text, &mut missing_shards).await?;
+    }
     let shards = missing_shards.iter().map(u32::to_string).collect::<Vec<_>>().join(", ");
     if let ([only], true) = (&customers[..], found.is_empty() && shards.is_empty()) {
         return Ok(Redirect::to(&format!("/console/customers/{}", only.customer)).into_response());
@@ -195,7 +194,6 @@ pub(super) async fn search_page(session: Session) -> PageResult {
         RemittanceMatches::default()
     };
     let is_empty = found.is_empty() && customers.is_empty() && text_matches.payments.is_empty();
-    let search_form = if is_empty { Some(render_customers_start(&session).await) } else { None };
     let body = html! {
         @if !shards.is_empty() { p { (fill!(strings.search_is_incomplete, shards)) } }
         @if is_empty { p { (strings.no_results) } }
@@ -204,13 +202,9 @@ pub(super) async fn search_page(session: Session) -> PageResult {
         (render_cut_notice(customers.len() >= CUSTOMER_RESULTS_MAX || found.transfers_by_reference.len() >= REFERENCE_RESULTS_MAX as usize))
         @if !text_matches.payments.is_empty() { h2 { (strings.remittance) } (render_payments(text_matches.payments.iter().map(|(transfer, text)| (transfer, text.as_str())))) }
         @if let Some(SearchCursor { file_key, offset: at }) = text_matches.next_page_cursor {
-            form method="get" action="/console/search" {
-                input type="hidden" name="q" value=(text);
-                input type="hidden" name="from" value=(format!("{file_key:x}-{at}"));
-                button.plain { (strings.search_earlier_files) }
-            }
+            p { (show::render_link(&session.address(&[("from", &format!("{file_key:x}-{at}"))]), strings.search_earlier_files)) }
         }
-        @if let Some(search_form) = &search_form { (search_form) }
+        @if is_empty { p.quiet { (strings.search_help) } }
     };
     Ok(layout::page(&session, &fill!(strings.results_for, text), &body))
 }
@@ -278,17 +272,21 @@ fn remittance_line(remittance: &RemittanceInfo) -> String {
     to_single_line(&all.filter(|text| !text.is_empty()).map(String::as_str).collect::<Vec<_>>().join(", "))
 }
 
-/// Renders the customers page before any search.
+/// Renders the start of work at the counter: the search, the recent customers and the form for a new one.
 pub(super) async fn render_customers_start(session: &Session) -> Html {
     let strings = &session.messages().staff_pages;
-    let opening =
-        super::opening_form::render_account_opening_form(session, None, super::forms::FormInput::default())
-            .await;
+    let opening = render_account_opening_form(session, None, FormInput::default()).await;
+    let (people, recent) =
+        (&session.messages().customer_pages, session.memory.recent_customers.for_user(&session.principal));
     html! {
-        p { (strings.search_help) }
-        form method="get" action="/console/search" {
-            (layout::render_required_field(strings.search_for, "q", "search", ""))
-            button { (session.messages().page_layout.search) }
+        form.first role="search" aria-label=(people.find_customer) method="get" action="/console/search" {
+            (layout::render_required_field(people.find_customer, "q", "search", ""))
+            button.plain { (session.messages().page_layout.search) }
+        }
+        p.quiet { (strings.search_help) }
+        @if !recent.is_empty() {
+            h2 { (people.recently_viewed) }
+            ul.people { @for customer in recent { li { (show::customer_link(customer)) } } }
         }
         (opening)
     }

@@ -8,12 +8,11 @@
 mod decisions;
 pub mod general_ledger;
 
-use super::background_jobs::lock_file_registration;
+use super::background_jobs::{lock_file_registration, sequential_connection};
 use super::details::{erase_payment_texts, truncate_erased_documents};
-use super::files::load_payment_file_rules;
+use super::files::{load_payment_file_rules, with_upload};
 use crate::host::User;
 use fen_access::role::Permission;
-use fen_api::ClusterConnection;
 use fen_book::payment_files::{BatchEntry, BatchOperation, BatchState};
 use fen_book::{AccountId, TransferId};
 use fen_connection::{Connection, ConnectionError, ErrorCause, ErrorCode};
@@ -22,13 +21,11 @@ use fen_payments::file_store::FileStoreError;
 use fen_payments::ledger::LedgerError;
 use fen_payments::run::RunError;
 use fen_payments::run_at_low_priority;
-use fen_payments::uploads::UploadDirectory;
 use fen_workflows::customer;
 use fen_workflows::files::{FileSubmission, PaymentFiles, PaymentFilesError};
 use fen_workflows::order::new_id;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, PoisonError};
-use tokio::runtime::Handle;
+use std::sync::{Mutex, PoisonError};
 
 pub use fen_paper::{DocumentFormat, Language};
 pub use fen_workflows::credit::request::DecideRequest;
@@ -276,19 +273,16 @@ impl UserWorkflows {
         let directory = self.directory()?;
         let rules = load_payment_file_rules(directory, rules)
             .map_err(|error| ServiceError::invalid_request(error.message))?;
-        let (uploads, name) = (UploadDirectory::in_dir(directory), new_id());
+
         let (books, by) = (&*self.user.ledger_connection, self.user.principal.as_str());
         let submitted = run_at_low_priority(|| {
             let _draft = lock_file_registration();
-            let path = uploads
-                .store(name, content)
-                .map_err(|error| FileStoreError::Io(uploads.path(name), error))?;
-            let submission =
-                FileSubmission { path: &path, rules: &rules, submitted_by: by, message_id, duplicates };
-            PaymentFiles::new(books, directory).submit(&submission)
+            with_upload(directory, (new_id(), content), false, |path| {
+                let submission =
+                    FileSubmission { path, rules: &rules, submitted_by: by, message_id, duplicates };
+                PaymentFiles::new(books, directory).submit(&submission)
+            })
         });
-        // If this fails, the periodic cleanup removes the upload.
-        drop(uploads.remove(name));
         let entry = submitted?.registry_entry;
         if entry.state != BatchState::AwaitsRelease
             && self.user.permissions.has(Permission::ReportFileProgress)
@@ -352,12 +346,8 @@ impl UserWorkflows {
         T: Send,
     {
         let (directory, customers) = (self.directory()?, self.user.customer_file.clone());
-        let connection: Arc<dyn Connection> = match &self.user.cluster_client {
-            Some(client) => Arc::new(
-                ClusterConnection::from_client(Handle::current(), client.clone()).with_sequential_commands(),
-            ),
-            None => self.user.ledger_connection.clone(),
-        };
+        let connection =
+            sequential_connection(self.user.cluster_client.as_ref(), &self.user.ledger_connection);
         let executed = run_at_low_priority(|| {
             let _execution = FILE_EXECUTION_LOCK.lock().unwrap_or_else(PoisonError::into_inner);
             work(&*connection, &PaymentFiles::new(&*connection, directory).with_customers(customers))

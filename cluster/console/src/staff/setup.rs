@@ -1,7 +1,8 @@
 //! The first-run form, which sets up a starter bank on an empty ledger.
 
-use super::forms::{FormError, FormFieldKind, FormInput, PageResult, rejected_page, run_action};
+use super::forms::{FormFieldKind, FormInput, PageResult, rejected_page, run_action};
 use super::review;
+use crate::error::Error;
 use crate::i18n::fill;
 use crate::layout;
 use crate::posted::{PostedForm, redirect_with_flash};
@@ -48,19 +49,15 @@ pub(super) async fn submit(posted: PostedForm) -> PageResult {
             html! { p { (strings.set_up_help) } p.request { (fill!(strings.set_up_facts, currency, day)) } };
         review::confirm(form, "/console/", &facts, Html::default)?;
         starter::set_up_bank(books, currency, today, &[directory]).map_err(|error| match error {
-            StarterError::Command(error) => error.into(),
-            StarterError::NotEmpty => FormError::for_field("", strings.set_up_not_empty).into(),
-            StarterError::Rejected(_) | StarterError::File(..) => {
-                FormError::for_field("", error.to_string()).into()
-            }
+            StarterError::Command(error) => Error::from(error),
+            StarterError::NotEmpty => Error::for_field("", strings.set_up_not_empty),
+            StarterError::Rejected(_) | StarterError::File(..) => Error::for_field("", error.to_string()),
         })
     });
-    let result = result.await?;
+    let result =
+        result.await.map(|()| redirect_with_flash(session, "/console/?as=teller", strings.set_up_done));
     session.memory.totals.clear();
-    Ok(match result {
-        Ok(()) => redirect_with_flash(session, "/console/?as=teller", strings.set_up_done),
-        Err(error) => {
-            rejected_page(&posted, strings.set_up, "/console/", &error, |input| render_form(session, input))
-        }
+    result.or_else(|error| {
+        rejected_page(&posted, strings.set_up, "/console/", error, |input| render_form(session, input))
     })
 }

@@ -4,7 +4,7 @@ use crate::bank_settings::BankSettings;
 use crate::components::{StatusColour, render_badge};
 use crate::error::Error;
 use crate::i18n::{MessageCatalog, fill};
-use crate::layout::{self, MessageSeverity};
+use crate::layout::{self, render_warning};
 use crate::names::customer_name_placeholder;
 use crate::session::Session;
 use crate::sum_cache::CachedAggregate;
@@ -14,7 +14,6 @@ use fen_book::{Account, AccountFlags, AccountId, BusinessDate, LoanNumber, Trans
 use fen_ledger::EntryKind;
 use fen_terms::Day;
 use fen_terms::shown::{currency, unsigned_money};
-use fen_workflows::agreement::spending_restrictions;
 use fen_workflows::customer;
 pub(super) use fen_workflows::formatting::format_money as money;
 use fen_workflows::formatting::{format_balance, format_id, is_user_visible_id, parse_id};
@@ -108,22 +107,6 @@ pub(super) fn account_with_title(account: &Account) -> Html {
     html! { (account_with_holder(account.id)) @if is_own { " " span.person { (account_title(account)) } } }
 }
 
-/// Renders an account's holder and balance, for rejection and confirmation pages. Empty if the account cannot
-/// be read.
-pub(super) async fn render_holder_and_balance(session: &Session, number: u128) -> Html {
-    let (strings, id) = (&session.messages().staff_pages, AccountId::new(number));
-    let found = session
-        .query_ledger(move |books| Ok((books.account_position(id)?, spending_restrictions(books, id)?)));
-    let Ok((Some(position), restrictions)) = found.await else { return html! {} };
-    let (account, ledger) = (&position.account, position.account.ledger.get());
-    html! { p {
-        (account_with_holder(id)) ": " (strings.balance) " " b { (format_balance(account)) " " (currency(ledger)) }
-        @if account.flags.contains(AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS) {
-            " · " (strings.available) " " b { (money(ledger, restrictions.available_amount(&position))) }
-        }
-    } }
-}
-
 /// Renders a message from the cluster, such as `payment of 5.00 CNY from account 1001 to account 1002`,
 /// with the short names of the accounts that it mentions, and their holders.
 pub(super) fn message_with_customer_names(message: &str) -> Html {
@@ -186,7 +169,7 @@ pub(super) fn product_link(product: &str) -> Html {
 pub(super) fn render_settings_errors() -> Html {
     let settings = BankSettings::current();
     html! { @if !settings.load_errors.is_empty() {
-        (layout::render_message(MessageSeverity::Warning, &html! { @for error in &settings.load_errors { p { (error) } } }))
+        (render_warning(html! { @for error in &settings.load_errors { p { (error) } } }))
     } }
 }
 
@@ -216,9 +199,23 @@ pub(super) fn loan_status_badge(loan: &LoanResponse) -> Html {
     if loan.state == "active" { arrears_badge(loan.days_past_due) } else { status_badge(&loan.state) }
 }
 
+/// Renders the form that selects the days of a page. Its fields show the `days` in effect, or else the page's parameters.
+pub(super) fn render_period_form(session: &Session, days: Option<(Day, Day)>) -> Html {
+    let (strings, entered) =
+        (&session.messages().staff_pages, ["from", "to"].map(|name| session.parameter(name).to_owned()));
+    let [from, to] = days.map_or(entered, |(first, last)| [first.to_string(), last.to_string()]);
+    html! {
+        form method="get" action=(session.request_path) {
+            (layout::render_optional_field(strings.from_day, "from", "date", &from))
+            (layout::render_optional_field(strings.to_day, "to", "date", &to))
+            button.plain { (strings.show) }
+        }
+    }
+}
+
 /// Renders a section that could not be loaded, so that the rest of its page remains usable.
 pub(super) fn unavailable_section(error: &Error) -> Html {
-    layout::render_message(MessageSeverity::Warning, &html! { p { (error.message) } })
+    render_warning(&error.message)
 }
 
 /// Renders a link to a transfer. Empty for the bank's internal transfers, whose ids mean nothing to users.
@@ -239,6 +236,16 @@ pub(super) fn transfer_link(transfer: &Transfer) -> Html {
 
 pub(super) fn format_business_date(date: BusinessDate) -> String {
     date.day().map_or_else(String::new, |day| day.to_string())
+}
+
+/// Renders an amount among key figures, with its currency in small type.
+pub(super) fn render_amount(ledger: u32, minor: i128) -> Html {
+    html! { (fen_terms::shown::money(ledger, minor)) " " small { (currency(ledger)) } }
+}
+
+/// Parses the id of an account in a response.
+pub(super) fn account_id(id: &str) -> AccountId {
+    AccountId::new(parse_id(id).unwrap_or_default())
 }
 
 /// Renders a date in a table column, without line breaks on narrow screens.
@@ -266,7 +273,7 @@ pub(super) fn render_cached_aggregate<T>(
     html! {
         div id=(id) data-live=[sum.is_refreshing.then_some("soon")] {
             @if sum.is_refreshing {
-                (layout::render_message(MessageSeverity::Warning, &html! { p role="status" {
+                (render_warning(html! { p role="status" {
                     @if sum.value_with_age.is_some() { (fill!(strings.refreshing, seconds)) } @else { (strings.calculating) }
                 } }))
                 noscript { meta http-equiv="refresh" content="2"; }

@@ -1,10 +1,9 @@
 //! The suspense list: received money that belongs to no loan yet, to be assigned or returned.
 
-use super::files::{file_error_to_page_error, with_payment_files};
-use super::forms::{
-    ActionError, Done, FormError, FormFieldKind, FormInput, PageResult, rejected_page, run_form,
-};
+use super::files::with_payment_files;
+use super::forms::{Done, FormFieldKind, FormInput, PageResult, rejected_page, run_form};
 use super::show::{self, parse_path_id};
+use crate::error::Error;
 use crate::i18n::{MessageCatalog, fill};
 use crate::layout;
 use crate::posted::PostedForm;
@@ -34,13 +33,13 @@ pub(super) async fn suspense_page(session: Session) -> PageResult {
         }
         Ok(rows)
     });
-    let receipts = found.await?.map_err(|error| file_error_to_page_error(&error))?;
+    let receipts = found.await?;
     let rows = receipts.iter().map(|(Receipt { transfer, value_date, texts }, suggestions)| {
         let (id, payer) = (transfer.id.get(), &texts.payer_texts);
         let reference = format!("{} {} {}", texts.end_to_end_id, payer.reference, payer.remittance.concat());
         let only = if let [(loan, _)] = suggestions[..] { format_id(loan.get()) } else { String::new() };
         [
-            Cell::text(staff.day, show::render_date_cell(value_date)),
+            Cell::date(staff.day, value_date),
             Cell::amount(staff.amount, show::money(transfer.ledger.get(), transfer.amount.get()))
                 .link(&format!("/console/transfers/{}", format_id(id))),
             Cell::text(staff.from, to_single_line(&payer.debtor.name)),
@@ -71,17 +70,12 @@ fn render_forms(session: &Session, receipt: u128, loan: &str, input: FormInput<'
     }
 }
 
-fn resolve(
-    books: &dyn Connection,
-    form: &PostedForm,
-    id: u128,
-    is_return: bool,
-) -> Result<Done, ActionError> {
+fn resolve(books: &dyn Connection, form: &PostedForm, id: u128, is_return: bool) -> Result<Done, Error> {
     let strings = &MessageCatalog::current().debt_collection;
     let files = PaymentFiles::new(books, form.session.backend_host.files_directory().unwrap_or_default());
-    let open = files.open_receipts().map_err(|error| file_error_to_page_error(&error))?;
+    let open = files.open_receipts()?;
     let receipt = open.iter().find(|receipt| receipt.transfer.id.get() == id);
-    let receipt = receipt.ok_or_else(|| FormError::for_field("", strings.not_in_suspense))?;
+    let receipt = receipt.ok_or_else(|| Error::for_field("", strings.not_in_suspense))?;
     if is_return {
         return Done::of(files.return_receipt(receipt, None)?, SUSPENSE_PATH, strings.receipt_returned);
     }
@@ -93,11 +87,10 @@ fn resolve(
 pub(super) async fn submit(Path((receipt, verb)): Path<(String, String)>, posted: PostedForm) -> PageResult {
     let (id, title) = (parse_path_id(&receipt)?, posted.session.messages().debt_collection.suspense);
     let result =
-        run_form(&posted, SUSPENSE_PATH, move |books, form| resolve(books, form, id, verb == "return"))
-            .await?;
-    Ok(result.unwrap_or_else(|error| {
-        rejected_page(&posted, title, SUSPENSE_PATH, &error, |input| {
+        run_form(&posted, SUSPENSE_PATH, move |books, form| resolve(books, form, id, verb == "return")).await;
+    result.or_else(|error| {
+        rejected_page(&posted, title, SUSPENSE_PATH, error, |input| {
             render_forms(&posted.session, id, "", input)
         })
-    }))
+    })
 }

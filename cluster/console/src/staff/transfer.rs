@@ -1,15 +1,13 @@
 //! Payments between accounts, and reservations: create, post, release and reverse.
 
 use super::forms::{
-    ActionError, Done, FormError, FormInput, PageResult, check_outcome, confirmation_message, rejected_page,
-    require_account, run_form, run_reviewed_action,
+    Done, FormInput, PageResult, check_outcome, confirmation_message, rejected_page, require_account,
+    run_form, run_reviewed_action,
 };
-use super::payment_forms::render_post_and_void_forms;
-use super::payment_forms::{render_payment_form, render_reserve_funds_form};
+use super::payment_forms::{render_payment_form, render_post_and_void_forms};
 use super::picker::pick_account;
-use super::show::format_timestamp;
-use super::show::{self, parse_path_id};
-use super::{cash, customer_changes, details};
+use super::show::{self, format_timestamp, parse_path_id};
+use super::{agreements, cash, customer_changes, details};
 use crate::components::render_toolbar;
 use crate::error::Error;
 use crate::i18n::{MessageCatalog, MessageTemplate, fill};
@@ -33,13 +31,13 @@ use maud::{Html, html};
 use std::time::Instant;
 
 /// Returns the payer and the payee of a form on the page of an account.
-type Parties = fn(&dyn Connection, &PostedForm, Account) -> Result<(Account, Account), ActionError>;
+type Parties = fn(&dyn Connection, &PostedForm, Account) -> Result<(Account, Account), Error>;
 
 fn pick_payee(
     books: &dyn Connection,
     form: &PostedForm,
     payer: Account,
-) -> Result<(Account, Account), ActionError> {
+) -> Result<(Account, Account), Error> {
     Ok((payer, pick_account(books, form, "to", Some(payer.ledger.get()), &[])?))
 }
 
@@ -47,7 +45,7 @@ fn cash_parties(
     books: &dyn Connection,
     form: &PostedForm,
     account: Account,
-) -> Result<(Account, Account), ActionError> {
+) -> Result<(Account, Account), Error> {
     let cash = require_account(books, form.object_id("cash")?, "cash")?;
     Ok(if form.field_text("way") == "in" { (cash, account) } else { (account, cash) })
 }
@@ -58,14 +56,12 @@ async fn send(
     account: &str,
     parties: Parties,
     is_reservation: bool,
-) -> Result<Result<(PaymentOrder, CommandOutcome), FormError>, Error> {
+) -> Result<(PaymentOrder, CommandOutcome), Error> {
     let (id, number) = (posted.id()?, parse_path_id(account)?);
     run_reviewed_action(posted, &format!("/console/accounts/{account}"), move |books, form| {
         let (debited, credited) = parties(books, form, require_account(books, number, "from")?)?;
         if debited.ledger != credited.ledger {
-            return Err(
-                FormError::for_field("to", MessageCatalog::current().staff_pages.other_currency).into()
-            );
+            return Err(Error::for_field("to", MessageCatalog::current().staff_pages.other_currency));
         }
         // The purpose is saved after the payment, when it would be too late to reject it.
         details::check_text_length(form, "purpose")?;
@@ -93,10 +89,10 @@ pub(super) async fn handle_payment_form(Path(from): Path<String>, posted: Posted
     let (session, labels) = (&posted.session, &posted.session.messages().staff_pages);
     let result = send(&posted, &from, pick_payee, false).await;
     // A payment that awaits approval is later posted under the same id.
-    let is_accepted = result.as_ref().map_or_else(|error| error.proposal.is_some(), Result::is_ok);
+    let is_accepted = result.as_ref().map_or_else(|error| error.proposal.is_some(), |_| true);
     let (mut template, text) = (labels.paid, posted.field_text("purpose").to_owned());
     if is_accepted && !text.is_empty() {
-        let is_duplicate = matches!(&result, Ok(Ok((_, outcome))) if outcome.is_duplicate());
+        let is_duplicate = matches!(&result, Ok((_, outcome)) if outcome.is_duplicate());
         let (payment, payer) = (payment_purpose_key(posted.id()?), customer_number(parse_path_id(&from)?));
         let request = CustomerRequest::SetPaymentPurpose { payment, payer, text };
         if !customer_changes::submit_after_command(&posted, payer, request, is_duplicate).await?
@@ -105,61 +101,53 @@ pub(super) async fn handle_payment_form(Path(from): Path<String>, posted: Posted
             template = labels.paid_without_purpose;
         }
     }
-    respond_to_payment_form(&posted, &from, result?, template, |input, ledger| {
-        (labels.pay, render_payment_form(session, &from, ledger, input))
-    })
-    .await
+    let form = |input: FormInput<'_>| render_payment_form(session, &from, posted.ledger(), false, input);
+    respond_to_payment_form(&posted, &from, result, (template, labels.pay), form).await
 }
 
 /// Handles a cash deposit or withdrawal.
 pub(super) async fn handle_cash_form(Path(account): Path<String>, posted: PostedForm) -> PageResult {
     let (session, labels) = (&posted.session, &posted.session.messages().staff_pages);
-    let (result, direction) = (send(&posted, &account, cash_parties, false).await?, posted.field_text("way"));
+    let (result, direction) = (send(&posted, &account, cash_parties, false).await, posted.field_text("way"));
     let (choices, _) = cash::internal_account_choices(session, posted.ledger()).await;
-    respond_to_payment_form(&posted, &account, result, labels.paid, |input, ledger| {
-        (
-            cash::cash_form_title(session, direction),
-            cash::render_cash_form(session, &account, ledger, direction, &choices, input),
-        )
-    })
-    .await
+    let title = cash::cash_form_title(session, direction);
+    let form = |input: FormInput<'_>| {
+        cash::render_cash_form(session, &account, posted.ledger(), direction, &choices, input)
+    };
+    respond_to_payment_form(&posted, &account, result, (labels.paid, title), form).await
 }
 
 pub(super) async fn handle_reservation_form(Path(from): Path<String>, posted: PostedForm) -> PageResult {
     let (session, labels) = (&posted.session, &posted.session.messages().staff_pages);
-    let result = send(&posted, &from, pick_payee, true).await?;
-    respond_to_payment_form(&posted, &from, result, labels.reserved_for, |input, ledger| {
-        (labels.reserve, render_reserve_funds_form(session, &from, ledger, input))
-    })
-    .await
+    let result = send(&posted, &from, pick_payee, true).await;
+    let form = |input: FormInput<'_>| render_payment_form(session, &from, posted.ledger(), true, input);
+    respond_to_payment_form(&posted, &from, result, (labels.reserved_for, labels.reserve), form).await
 }
 
+/// Confirms a payment with the `template`, or shows its form again.
 async fn respond_to_payment_form(
     posted: &PostedForm,
     from: &str,
-    result: Result<(PaymentOrder, CommandOutcome), FormError>,
-    template: MessageTemplate,
-    form: impl for<'t> FnOnce(FormInput<'t>, u32) -> (&'static str, Html),
+    result: Result<(PaymentOrder, CommandOutcome), Error>,
+    (template, title): (MessageTemplate, &str),
+    form: impl FnOnce(FormInput<'_>) -> Html,
 ) -> PageResult {
-    match result {
-        Ok((payment, outcome)) => {
-            let formatted_amount = show::money(payment.ledger, payment.amount);
-            let text = fill!(
-                template,
-                amount = formatted_amount,
-                from = show::name(payment.debit_account_id),
-                to = show::name(payment.credit_account_id)
-            );
-            let to = transfer_url(payment.id);
-            Ok(redirect_with_flash(&posted.session, &to, &confirmation_message(&outcome, &text)))
-        }
-        Err(invalid) => {
-            let holder = show::render_holder_and_balance(&posted.session, parse_path_id(from)?).await;
-            let (title, form) = form(FormInput::rejected(posted, &invalid), posted.ledger());
+    let (payment, outcome) = match result {
+        Ok(sent) => sent,
+        Err(error) => {
+            let error = error.into_form_rejection()?;
+            let position = agreements::render_spending_position(&posted.session, parse_path_id(from)?).await;
             let back = format!("/console/accounts/{from}");
-            Ok(rejected_page(posted, title, &back, &invalid, |_| html! { (holder) (form) }))
+            return rejected_page(posted, title, &back, error, |input| html! { (position) (form(input)) });
         }
-    }
+    };
+    let [from, to] = [payment.debit_account_id, payment.credit_account_id].map(show::name);
+    let text = fill!(template, amount = show::money(payment.ledger, payment.amount), from, to);
+    Ok(redirect_with_flash(
+        &posted.session,
+        &transfer_url(payment.id),
+        &confirmation_message(&outcome, &text),
+    ))
 }
 
 pub(super) async fn transfer_page(session: Session, Path(raw_id): Path<String>) -> PageResult {
@@ -213,11 +201,11 @@ async fn render_requester(session: &Session, number: u128, started_at: Instant) 
         session.cached_history_lookup(format!("requester of {number}"), started_at, move |connection| {
             Ok(connection.requested_by(vec![TransferId::new(number)])?.pop().flatten())
         });
-    let Ok(lookup) = lookup.await else { return html! {} };
+    let lookup = lookup.await;
     html! {
-        p #asker data-live=[lookup.is_refreshing.then_some("soon")] {
+        p #asker data-live=[lookup.refresh()] {
             (session.messages().staff_pages.requested_by) " "
-            @match &lookup.value_with_age { Some((name, _)) => (show::requester_name(name.as_deref())), None => "…" }
+            (lookup.value().map_or("…", |name| show::requester_name(name.as_deref())))
         }
     }
 }
@@ -261,12 +249,10 @@ fn render_payment_reversal_form(session: &Session, transfer: &Transfer) -> Html 
     layout::render_post_form(session, &action, &html! { button.plain { (labels.reverse) } })
 }
 
-fn find_reservation(connection: &dyn Connection, number: u128) -> Result<Transfer, ActionError> {
+fn find_reservation(connection: &dyn Connection, number: u128) -> Result<Transfer, Error> {
     let found = payment::find_reservation(connection, number)?;
     let labels = &MessageCatalog::current().staff_pages;
-    Ok(found.ok_or_else(|| {
-        FormError::for_field("", fill!(labels.no_reservation, reservation = format_id(number)))
-    })?)
+    found.ok_or_else(|| Error::for_field("", fill!(labels.no_reservation, reservation = format_id(number))))
 }
 
 pub(super) async fn post_reservation(Path(raw_id): Path<String>, posted: PostedForm) -> PageResult {
@@ -305,8 +291,8 @@ pub(super) async fn reverse_transfer(Path(raw_id): Path<String>, posted: PostedF
     let labels = &posted.session.messages().staff_pages;
     run_transfer_form(&posted, &raw_id, move |books, _form, number| {
         let (paid, warnings) = find_transfer_to_reverse(books, number, None)?;
-        let paid = paid
-            .ok_or_else(|| FormError::for_field("", fill!(labels.no_payment, payment = format_id(number))))?;
+        let paid =
+            paid.ok_or_else(|| Error::for_field("", fill!(labels.no_payment, payment = format_id(number))))?;
         let (reversal, outcome) = payment::reverse_whole_operation(books, &paid)?;
         let formatted_amount = show::money(paid.ledger.get(), paid.amount.get());
         let (from, to) = (show::name(paid.credit_account_id.get()), show::name(paid.debit_account_id.get()));
@@ -326,14 +312,12 @@ fn transfer_url(id: u128) -> String {
     format!("/console/transfers/{}", format_id(id))
 }
 
-/// Runs an action on the transfer with this id, or shows why it failed.
+/// Runs an action on the transfer with this id.
 async fn run_transfer_form(
     posted: &PostedForm,
     raw_id: &str,
-    action: impl FnOnce(&dyn Connection, &PostedForm, u128) -> Result<Done, ActionError> + Send + 'static,
+    action: impl FnOnce(&dyn Connection, &PostedForm, u128) -> Result<Done, Error> + Send + 'static,
 ) -> PageResult {
-    let (number, title) = (parse_path_id(raw_id)?, posted.session.messages().staff_pages.not_done);
-    let back = format!("/console/transfers/{raw_id}");
-    let result = run_form(posted, &back, move |books, form| action(books, form, number)).await?;
-    Ok(result.unwrap_or_else(|error| rejected_page(posted, title, &back, &error, |_| html! {})))
+    let number = parse_path_id(raw_id)?;
+    run_form(posted, &transfer_url(number), move |books, form| action(books, form, number)).await
 }

@@ -5,17 +5,14 @@ use super::show;
 use crate::bank_settings::BankSettings;
 use crate::error::Error;
 use crate::i18n::{Staff, fill};
-use crate::layout::{self, MessageSeverity};
+use crate::layout::{self, render_error, render_success};
 use crate::session::Session;
-use crate::sum_cache::FreshnessPolicy;
 use crate::table::{Cell, render_cursor_links, render_table};
 use axum::extract::Path;
 use fen_accounting::ChartAccount;
 use fen_book::clearing::is_clearing;
 use fen_book::deposit::product::DepositRole;
 use fen_book::{Account, Balances, Code, LedgerCode};
-use futures_util::future::try_join_all;
-
 use fen_json::report::totals_by_ledger;
 use fen_ledger::reports::TrialBalanceLine;
 use fen_ledger::search::Bounds;
@@ -23,6 +20,7 @@ use fen_ledger::{AccountSearch, BusinessDate, Direction, Period, StatementQuery,
 use fen_terms::Day;
 use fen_terms::shown::{count, currency, unsigned_money};
 use fen_workflows::formatting::{format_id, format_total};
+use futures_util::future::try_join_all;
 use maud::{Html, html};
 
 /// Accounts per page. Each one requires a balance lookup.
@@ -37,9 +35,7 @@ pub(super) async fn trial_balance_page(session: Session) -> PageResult {
         return Err(Error::bad_request(fill!(labels.future_date, today)));
     }
     let name = format!("trial balance {as_of:?}");
-    let sum = session
-        .cached_totals(name, FreshnessPolicy::UntilChanged, move |connection| connection.trial_balance(as_of))
-        .await?;
+    let sum = session.cached_totals(name, move |connection| connection.trial_balance(as_of)).await?;
     let body = html! {
         form method="get" action="/console/trial-balance" {
             (FormInput::default().render_optional_field(labels.as_of, "as_of", FormFieldKind::Date, session.parameter("as_of")))
@@ -82,12 +78,7 @@ fn render_trial_balance(session: &Session, lines: &[TrialBalanceLine]) -> Html {
     let (labels, as_of, number) =
         (&session.messages().staff_pages, session.parameter("as_of"), session.parameter("line"));
     let sums = totals_by_ledger(lines);
-    let is_balanced = sums.iter().all(|(_, debits, credits)| debits == credits);
-    let (tone, summary) = if is_balanced {
-        (MessageSeverity::Success, labels.balanced)
-    } else {
-        (MessageSeverity::Error, labels.not_balanced)
-    };
+
     let row = |line: &TrialBalanceLine| {
         let to = format!("/console/trial-balance/{}/{}?as_of={as_of}", line.ledger, line.code);
         let name = match (line.role, deposit_role(line)) {
@@ -111,7 +102,7 @@ fn render_trial_balance(session: &Session, lines: &[TrialBalanceLine]) -> Html {
         !is_idle && (number.is_empty() || is_part_of(line, number))
     };
     html! {
-        (layout::render_message(tone, &html! { p { (summary) } }))
+        (render_verdict(labels, lines))
         @for (ledger, ..) in &sums {
             h2 { (currency(*ledger)) }
             (render_table(lines.iter().filter(|line| line.ledger == *ledger).filter(is_visible).map(row)))
@@ -186,4 +177,10 @@ pub(super) async fn trial_balance_accounts_page(
     };
     let title = format!("{}, {}", account_code_label(labels, code), currency(ledger));
     Ok(layout::page(&session, &title, &body))
+}
+
+/// Renders whether debits equal credits.
+pub(super) fn render_verdict(labels: &Staff, lines: &[TrialBalanceLine]) -> Html {
+    let is_balanced = totals_by_ledger(lines).iter().all(|(_, debits, credits)| debits == credits);
+    if is_balanced { render_success(labels.balanced) } else { render_error(labels.not_balanced) }
 }

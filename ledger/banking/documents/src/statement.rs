@@ -182,6 +182,10 @@ impl DocumentSource<'_> {
         named.extend(names.keys());
         counterparties.retain(|number| !names.contains_key(number));
         let internal_accounts = self.find_internal_account_numbers(&counterparties);
+        let parties = transfers.iter().map(|transfer| counterparty_of(account, transfer));
+        let banks: BTreeSet<AccountId> = parties.filter(|party| !is_customer_account(*party)).collect();
+        let own = self.connection.available_accounts(&Vec::from_iter(banks)).unwrap_or_default();
+        let own: Vec<Account> = own.into_iter().flatten().collect();
         let text = |(index, line): (usize, &&StatementLine)| {
             let transfer = &line.transfer;
             let info = remittance_texts
@@ -202,7 +206,9 @@ impl DocumentSource<'_> {
             });
             let purpose = file_purpose.or_else(|| descriptions[index].clone());
             let plain_kind = (!is_known && purpose.is_none()).then(|| labels.payment.to_owned());
-            let parts = [self.describe_special_kind(transfer).or(plain_kind), name, purpose];
+            let cash = fen_workflows::state::cash_movement(transfer, &own)
+                .map(|name| localize_term(self.language, name));
+            let parts = [self.describe_special_kind(transfer).or(cash).or(plain_kind), name, purpose];
             parts.into_iter().chain([mandate, creditor]).flatten().collect::<Vec<_>>().join(", ")
         };
         lines.iter().enumerate().map(text).collect()

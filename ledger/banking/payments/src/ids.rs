@@ -11,7 +11,7 @@ use fen_book::{Transfer, TransferId};
 use uuid::Uuid;
 
 /// The initiating party of the files that standing instructions generate.
-pub(crate) const INITIATING_PARTY: &str = "standing instructions";
+pub const INITIATING_PARTY: &str = "standing instructions";
 
 const FILE_KEY_NAMESPACE: Uuid = Uuid::from_u128(0x2f57_8a1c_54d3_5b0e_8c61_f3f9_0d4e_77a2);
 

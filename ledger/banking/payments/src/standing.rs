@@ -165,7 +165,7 @@ impl StandingInstructions<'_> {
     /// Generates and enters one day's file, unless it is already stored locally or has finished.
     fn register_file_for_day(&mut self, day: Day, due_instructions: &[Instruction]) -> Result<(), RunError> {
         let Self { books, file_store, rules, .. } = *self;
-        let message_id = format!("STANDING-{day}");
+        let message_id = message_id_of_day(day);
         let key = FileIds::new(INITIATING_PARTY, &message_id).key();
         let entry = books.batches(Some(&message_id))?.into_iter().find(|entry| entry.file.key == key);
         if entry.is_some_and(|entry| entry.state.has_ended() || file_store.open_entry(&entry).is_ok()) {
@@ -199,6 +199,11 @@ impl StandingInstructions<'_> {
         let message = format!("the day's standing instructions were not entered: {status}");
         Err(FileError::with_reason(Reason::MessageDuplicate, message_id, message).into())
     }
+}
+
+/// Returns the message id of the file that pays a day's instructions.
+pub fn message_id_of_day(day: Day) -> String {
+    format!("STANDING-{day}")
 }
 
 /// Returns whether two instructions pay the same payee or loan in the same currency, regardless of source

@@ -91,7 +91,17 @@ pub fn close_days<S, F: From<ConnectionError>>(
             continue;
         }
         if chunk.outcome.status != LoanStatus::Created {
-            return Ok(chunk);
+            // A user who may not read standing instructions gets no date from `run_files`, and reaches it a day at a time.
+            let is_instruction_due = chunk.outcome.status == LoanStatus::StandingInstructionsDue;
+            match connection
+                .day_end_status()?
+                .business_date
+                .filter(|today| is_instruction_due && *today < until)
+            {
+                Some(today) => next_due_on = Some(BusinessDate::new(today.get() + 1)),
+                None => return Ok(chunk),
+            }
+            continue;
         }
         next_due_on = run_files(state)?;
         if until == through {
@@ -120,7 +130,10 @@ fn run_day_end_chunk(
 /// Executes the standing instructions and locally stored files that are due on the business date. Returns the
 /// next date on which any are due. A file that is stored on another host or cannot be resumed is reported and
 /// skipped, so it blocks nothing else.
-fn execute_due_payment_files(
+///
+/// # Errors
+/// After an error, a retry resumes.
+pub fn execute_due_payment_files(
     payment_files: &PaymentFiles<'_>,
     rules: &PaymentFileRules,
     progress: &mut DayEndProgress,

@@ -12,6 +12,7 @@ use fen_book::restriction::rule::PAYEES_MAX;
 use fen_book::{AccountId, Amount, BusinessDate, ProductNumber};
 use fen_json::{FieldError, FieldPath, Json, terms};
 use fen_terms::{Day, Percent, Rate};
+use serde_json::Value;
 
 /// Builds the validation error for a top-level input field.
 pub fn field_error(field: &str, reason: impl Into<String>) -> FieldError {
@@ -145,6 +146,21 @@ fn check_list_length(field: &str, count: usize, count_max: usize) -> Result<(), 
         return Err(field_error(field, format!("{count} elements; at most {count_max} are allowed")));
     }
     Ok(())
+}
+
+/// An unquoted TOML date is deserialized as an object with this single field.
+const TOML_DATETIME_FIELD: &str = "$__toml_private_datetime";
+
+/// Replaces the unquoted dates in a product file with their text.
+pub fn dates_as_text(value: Value) -> Value {
+    match value {
+        Value::Object(mut fields) => match fields.remove(TOML_DATETIME_FIELD) {
+            Some(date) => date,
+            None => fields.into_iter().map(|(name, value)| (name, dates_as_text(value))).collect(),
+        },
+        Value::Array(values) => values.into_iter().map(dates_as_text).collect(),
+        other @ (Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_)) => other,
+    }
 }
 
 #[cfg(test)]

@@ -1,14 +1,14 @@
 //! The balance sheet, the income statement and the daily journal.
 
-use super::{chart_of_accounts_or_notice, propagate_connection_error, render_accounting_error};
+use super::require_business_date;
+use crate::bank_settings::BankSettings;
 use crate::error::Error;
 use crate::i18n::MessageCatalog;
-use crate::layout::{self, MessageSeverity, render_key_metrics};
+use crate::layout::{self, render_error, render_key_metrics, render_warning};
 use crate::parameters::percent_encode;
 use crate::session::Session;
 use crate::staff::forms::{FormFieldKind, FormInput, PageResult};
 use crate::staff::show;
-use crate::sum_cache::FreshnessPolicy;
 use crate::table::{Cell, render_table};
 use fen_accounting::business_year::BusinessYear;
 use fen_accounting::journal::{DayJournal, JournalLine, build_day_journal, build_provisional_journal};
@@ -32,14 +32,18 @@ async fn report_page<T: Send + Sync + 'static>(
     load: impl Fn(&dyn Connection, &Chart) -> Result<T, AccountingError> + Send + Sync + 'static,
     render: impl Fn(&Chart, &T) -> Html,
 ) -> PageResult {
-    let chart = match chart_of_accounts_or_notice() {
-        Ok(chart) => chart,
-        Err(notice) => return Ok(layout::page(session, title, &notice)),
+    let Some(chart) = BankSettings::current().chart_of_accounts.clone() else {
+        let notice = render_warning(session.messages().reports.no_chart);
+        return Ok(layout::page(session, title, &html! { (notice) (show::render_settings_errors()) }));
     };
     // The result is cached with the chart that it refers to, because the file may change in the meantime.
     let key = format!("{} {dates:?}", session.request_path);
-    let found = session.cached_totals(key, FreshnessPolicy::UntilChanged, move |books| {
-        Ok((chart.clone(), propagate_connection_error(load(books, &chart))?))
+    let found = session.cached_totals(key, move |books| {
+        match load(books, &chart) {
+            Err(AccountingError::Ledger(error)) => Err(error),
+            // The page shows why the report cannot be produced.
+            report => Ok((chart.clone(), report.map_err(Error::from))),
+        }
     });
     let found = found.await?;
     let body = html! {
@@ -47,21 +51,14 @@ async fn report_page<T: Send + Sync + 'static>(
             @for (label, name, day) in dates { (FormInput::default().render_required_field(label, name, FormFieldKind::Date, &day.to_string())) }
             button { (session.messages().staff_pages.show) }
         }
-        (show::render_cached_aggregate("report", &found, |(chart, report)| report.as_ref().map_or_else(render_accounting_error, |report| render(chart, report))))
+        (show::render_cached_aggregate("report", &found, |(chart, report)| report.as_ref().map_or_else(|error| render_error(&error.message), |report| render(chart, report))))
     };
     Ok(layout::page(session, title, &body))
 }
 
-/// Renders the page of a ledger that has no business date yet, and therefore no statements.
-fn render_no_data_page(session: &Session, title: &str) -> axum::response::Response {
-    layout::page(session, title, &html! { p { (session.messages().reports.no_data) } })
-}
-
 pub(super) async fn balance_sheet_page(session: Session) -> PageResult {
     let (staff, title) = (&session.messages().staff_pages, session.messages().reports.balance_sheet);
-    let Some(today) = show::fetch_business_date(&session).await? else {
-        return Ok(render_no_data_page(&session, title));
-    };
+    let today = require_business_date(&session, title).await?;
     let as_of = session.date_parameter("as_of")?.unwrap_or(today);
     let load = move |books: &dyn Connection, chart: &Chart| named::balance_sheet(books, chart, as_of);
     report_page(&session, title, &[(staff.as_of, "as_of", as_of)], load, |_, sheets| {
@@ -73,11 +70,10 @@ pub(super) async fn balance_sheet_page(session: Session) -> PageResult {
 pub(super) async fn income_statement_page(session: Session) -> PageResult {
     let (staff, strings) = (&session.messages().staff_pages, &session.messages().reports);
     let title = strings.income_statement;
-    let Some(today) = show::fetch_business_date(&session).await? else {
-        return Ok(render_no_data_page(&session, title));
-    };
+    let today = require_business_date(&session, title).await?;
     let last = session.date_parameter("to")?.unwrap_or(today);
-    let year_begins = chart_of_accounts_or_notice().map_or(1, |chart| chart.fiscal_year_start_month);
+    let year_begins =
+        BankSettings::current().chart_of_accounts.as_ref().map_or(1, |chart| chart.fiscal_year_start_month);
     let year_start = BusinessYear::containing(last, year_begins).first_day;
     let first = session.date_parameter("from")?.unwrap_or(year_start);
     if first > last {
@@ -94,9 +90,7 @@ pub(super) async fn income_statement_page(session: Session) -> PageResult {
 
 pub(super) async fn journal_page(session: Session) -> PageResult {
     let (staff, title) = (&session.messages().staff_pages, session.messages().reports.journal);
-    let Some(today) = show::fetch_business_date(&session).await? else {
-        return Ok(render_no_data_page(&session, title));
-    };
+    let today = require_business_date(&session, title).await?;
     let day = session.date_parameter("day")?.unwrap_or(today);
     let build = if day == today { build_provisional_journal } else { build_day_journal };
     let load = move |books: &dyn Connection, chart: &Chart| build(books, chart, day);
@@ -159,7 +153,7 @@ fn render_balance_sheet(sheet: &FinancialStatement, day: Day) -> Html {
     let equity = section_total(sheet, AccountKind::Equity) + sheet.profit_or_loss;
     let amount = |minor: i128| html! { (money(sheet.ledger, minor)) };
     html! {
-        @if assets != liabilities + equity { (layout::render_message(MessageSeverity::Error, &html! { p { (staff.not_balanced) } })) }
+        @if assets != liabilities + equity { (render_error(staff.not_balanced)) }
         (render_key_metrics(&[(strings.assets, amount(assets)), (strings.liabilities, amount(liabilities)), (strings.equity, amount(equity))]))
         div.pair {
             div { (render_account_kind_section(sheet, day, AccountKind::Asset)) }

@@ -7,9 +7,7 @@ use crate::layout;
 use crate::posted::{PostedForm, REVIEWED_FIELD};
 use crate::session::Session;
 use crate::staff::cash;
-use crate::staff::forms::{
-    ActionError, Done, FormError, FormFieldKind, FormInput, PageResult, rejected_page, run_form,
-};
+use crate::staff::forms::{Done, FormFieldKind, FormInput, PageResult, rejected_page, run_form};
 use crate::staff::picker::{pick_account, unambiguous_text};
 use crate::staff::show::{self, parse_path_id};
 use crate::sum_cache::FreshnessPolicy;
@@ -41,20 +39,13 @@ impl CustomerFile for DiscardedTexts {
 }
 
 pub(super) async fn vouchers_page(session: Session) -> PageResult {
-    let (staff, strings) = (&session.messages().staff_pages, &session.messages().reports);
-    let Some(today) = show::fetch_business_date(&session).await? else {
-        return Ok(layout::page(&session, strings.vouchers, &html! { p { (strings.no_data) } }));
-    };
+    let strings = &session.messages().reports;
+    let today = super::require_business_date(&session, strings.vouchers).await?;
     let last = session.date_parameter("to")?.unwrap_or(today);
     let first = session.date_parameter("from")?.or(last.plus_months(-1)).unwrap_or(last);
     let file = session.customer_file.clone();
-    let posted = session
-        .query_ledger(move |books| Ok(voucher::list_vouchers(books, file.as_deref(), first, last)))
-        .await?;
-    let posted = posted.map_err(|error| match error.into() {
-        ActionError::FormError(error) => Error::bad_request(error.message),
-        ActionError::Page(error) => error,
-    })?;
+    let list = move |books: &dyn Connection| Ok(voucher::list_vouchers(books, file.as_deref(), first, last));
+    let posted = session.query_ledger(list).await??;
     let (accounts, is_loading) =
         cash::cached_internal_accounts(&session, FreshnessPolicy::UntilChanged).await;
     let (refresh, input) = (is_loading.then_some("soon"), FormInput::default());
@@ -66,11 +57,7 @@ pub(super) async fn vouchers_page(session: Session) -> PageResult {
             } }))
         }
         h2 { (strings.posted_vouchers) }
-        form method="get" action=(VOUCHERS_URL_PATH) {
-            (input.render_required_field(staff.from_day, "from", FormFieldKind::Date, &first.to_string()))
-            (input.render_required_field(staff.to_day, "to", FormFieldKind::Date, &last.to_string()))
-            button.plain { (staff.show) }
-        }
+        (show::render_period_form(&session, Some((first, last))))
         div #vouchers data-live=[refresh] { (render_posted_vouchers(&session, &posted, &accounts)) }
     };
     Ok(layout::page(&session, strings.vouchers, &body))
@@ -125,7 +112,7 @@ fn render_posted_vouchers(session: &Session, vouchers: &[PostedVoucher], account
             html! {}
         };
         [
-            Cell::text(staff.day, show::render_date_cell(posted.booked_on)),
+            Cell::date(staff.day, posted.booked_on),
             Cell::text(staff.id, format_id(voucher.id)),
             Cell::text(strings.narrative, &voucher.narrative),
             Cell::text(staff.postings, lines),
@@ -139,7 +126,7 @@ fn render_posted_vouchers(session: &Session, vouchers: &[PostedVoucher], account
 fn parse_voucher_form_lines(
     books: &dyn Connection,
     form: &PostedForm,
-) -> Result<(u32, Vec<VoucherLine>), ActionError> {
+) -> Result<(u32, Vec<VoucherLine>), Error> {
     let (staff, strings) = (&MessageCatalog::current().staff_pages, &MessageCatalog::current().reports);
     let (mut currency, mut lines, own) = (None, Vec::new(), cash::internal_accounts(books)?);
     for line in 1..=FORM_LINE_COUNT {
@@ -152,22 +139,22 @@ fn parse_voucher_form_lines(
         let found = pick_account(books, form, &field("account"), currency, &own)?;
         let ledger = *currency.get_or_insert(found.ledger.get());
         if ledger != found.ledger.get() {
-            return Err(FormError::for_field(&field("account"), staff.other_currency).into());
+            return Err(Error::for_field(&field("account"), staff.other_currency));
         }
         let (side, amount) = match (debit.is_empty(), credit.is_empty()) {
             (false, true) => (PostingSide::Debit, form.amount(&field("debit"), ledger)?.get()),
             (true, false) => (PostingSide::Credit, form.amount(&field("credit"), ledger)?.get()),
             (true, true) | (false, false) => {
-                return Err(FormError::for_field(&field("debit"), strings.one_side).into());
+                return Err(Error::for_field(&field("debit"), strings.one_side));
             }
         };
         lines.push(VoucherLine { account: found.id, side, amount });
     }
-    let ledger = currency.ok_or_else(|| FormError::for_field("account1", strings.no_lines))?;
+    let ledger = currency.ok_or_else(|| Error::for_field("account1", strings.no_lines))?;
     let (debits, credits) = (side_total(&lines, PostingSide::Debit), side_total(&lines, PostingSide::Credit));
     if debits != credits {
         let (debits, credits) = (unsigned_money(ledger, debits), unsigned_money(ledger, credits));
-        return Err(FormError::for_field("", fill!(strings.unbalanced, debits, credits)).into());
+        return Err(Error::for_field("", fill!(strings.unbalanced, debits, credits)));
     }
     Ok((ledger, lines))
 }
@@ -183,23 +170,21 @@ pub(super) async fn post_voucher(posted: PostedForm) -> PageResult {
         let outcome = voucher::post_voucher(books, file, &entry)?;
         Done::of(outcome, VOUCHERS_URL_PATH, strings.voucher_posted)
     });
-    let error = match result.await? {
+    let error = match result.await {
         Ok(page) => return Ok(page),
-        Err(error) => error,
+        Err(error) => error.into_form_rejection()?,
     };
     let (accounts, _) = cash::cached_internal_accounts(session, FreshnessPolicy::UntilChanged).await;
-    Ok(rejected_page(&posted, strings.new_voucher, VOUCHERS_URL_PATH, &error, |input| {
+    rejected_page(&posted, strings.new_voucher, VOUCHERS_URL_PATH, error, |input| {
         render_voucher_form(session, &accounts, None, input)
-    }))
+    })
 }
 
 pub(super) async fn reverse_voucher(Path(voucher_param): Path<String>, posted: PostedForm) -> PageResult {
     let (messages, number) = (posted.session.messages(), parse_path_id(&voucher_param)?);
-    let result = run_form(&posted, VOUCHERS_URL_PATH, move |books, _form| {
+    run_form(&posted, VOUCHERS_URL_PATH, move |books, _form| {
         let (_, outcome) = voucher::reverse_voucher(books, number)?;
         Done::of(outcome, VOUCHERS_URL_PATH, messages.reports.voucher_reversed)
-    });
-    Ok(result.await?.unwrap_or_else(|error| {
-        rejected_page(&posted, messages.staff_pages.reverse, VOUCHERS_URL_PATH, &error, |_| html! {})
-    }))
+    })
+    .await
 }

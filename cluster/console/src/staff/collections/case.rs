@@ -10,8 +10,8 @@ use crate::posted::{PostedForm, redirect_with_flash};
 use crate::session::Session;
 use crate::staff::customer_changes::{self, render_request_id_field};
 use crate::staff::forms::{
-    Done, FormError, FormFieldKind, FormInput, PageResult, check_outcome, rejected_page, run_action,
-    run_form, run_setting_form,
+    Done, FormFieldKind, FormInput, PageResult, check_outcome, rejected_page, run_action, run_form,
+    run_setting_form,
 };
 use crate::staff::show::{self, parse_path_id};
 use crate::table::{Cell, render_table};
@@ -21,7 +21,7 @@ use fen_access::role::Permission;
 use fen_customers::{ContactNote, CustomerDetails, CustomerRequest, DetailField};
 use fen_json::collections::{CollectionCase, PaymentPromise};
 use fen_ledger::LoanNumber;
-use fen_terms::shown::{currency, money};
+use fen_terms::shown::money;
 use fen_workflows::collections;
 use fen_workflows::formatting::{format_amount_for_input, format_id};
 use maud::{Html, html};
@@ -72,16 +72,13 @@ pub(super) async fn case_page(session: Session, Path(loan_param): Path<String>) 
     );
     let case = load(&session, &loan_param).await?;
     let (customer, loan) = (collections::borrower_customer_number(&case), format_id(case.loan_id.0));
-    let found = session.query_customer_file(move |file| file.lookup_details(customer)).await;
+    let found = session.customer_details(customer).await;
     let missing = found.as_ref().err().map(show::unavailable_section);
-    let details = found.ok().flatten().flatten().unwrap_or_default();
+    let details = found.ok().flatten().unwrap_or_default();
     let number = LoanNumber(parse_path_id(&loan_param)?);
     let found_loan = session.query_ledger(move |books| books.loan(number)).await?;
     let mut metrics = vec![
-        (
-            staff.past_due,
-            html! { (money(case.ledger, case.overdue.0)) " " small { (currency(case.ledger)) } },
-        ),
+        (staff.past_due, show::render_amount(case.ledger, case.overdue.0)),
         (staff.principal_owed, html! { (money(case.ledger, case.principal.0)) }),
     ];
     if let Some(day) = &case.next_due_on {
@@ -124,8 +121,8 @@ fn render_promises(case: &CollectionCase) -> Html {
         (&MessageCatalog::current().staff_pages, &MessageCatalog::current().debt_collection);
     let row = |promise: &PaymentPromise| {
         [
-            Cell::text(strings.promised_on, show::render_date_cell(promise.made_on.0)),
-            Cell::text(strings.pay_by, show::render_date_cell(promise.due_on.0)),
+            Cell::date(strings.promised_on, promise.made_on.0),
+            Cell::date(strings.pay_by, promise.due_on.0),
             Cell::text(staff.state, promise_state_badge(promise)),
             Cell::number(staff.amount, money(case.ledger, promise.amount.0)),
             Cell::number(staff.paid_in_all, money(case.ledger, promise.paid.0)),
@@ -140,7 +137,7 @@ fn render_contact_notes(details: &CustomerDetails) -> Html {
         (&MessageCatalog::current().staff_pages, &MessageCatalog::current().debt_collection);
     let row = |note: &ContactNote| {
         [
-            Cell::text(staff.day, show::render_date_cell(&note.contacted_on)),
+            Cell::date(staff.day, &note.contacted_on),
             Cell::text(strings.note, &note.text),
             Cell::text(staff.loan, show::loan_link(LoanNumber(note.loan_id))),
             Cell::text(staff.user, &note.author),
@@ -186,12 +183,7 @@ pub(super) async fn submit(
     let back = format!("/console/collections/{}", format_id(case.loan_id.0));
     let (subject, page) = (case.clone(), back.clone());
     let result = match kind {
-        CollectionCaseForm::AddContactNote if posted.field_text("text").is_empty() => {
-            Err(FormError::for_field("text", strings.note_missing))
-        }
-        CollectionCaseForm::AddContactNote => add_note(&posted, subject)
-            .await?
-            .map(|()| redirect_with_flash(session, &back, strings.note_added)),
+        CollectionCaseForm::AddContactNote => add_note(&posted, subject, &back).await,
         CollectionCaseForm::RecordPromiseToPay => {
             run_form(&posted, &back, move |books, form| {
                 let (id, minor, day) =
@@ -203,7 +195,7 @@ pub(super) async fn submit(
                     &fill!(strings.promise_recorded, amount = show::money(subject.ledger, minor), day),
                 )
             })
-            .await?
+            .await
         }
         CollectionCaseForm::AssignCollector => {
             run_setting_form(&posted, &back, move |books, form| {
@@ -216,25 +208,28 @@ pub(super) async fn submit(
                 )?)?;
                 Ok(Done { page, message: strings.assigned.to_owned() })
             })
-            .await?
+            .await
         }
     };
-    Ok(result.unwrap_or_else(|error| {
-        rejected_page(&posted, kind.title(), &back, &error, |input| {
+    result.or_else(|error| {
+        rejected_page(&posted, kind.title(), &back, error, |input| {
             render_case_form(session, &case, kind, input)
         })
-    }))
+    })
 }
 
-async fn add_note(posted: &PostedForm, case: CollectionCase) -> Result<Result<(), FormError>, Error> {
+async fn add_note(posted: &PostedForm, case: CollectionCase, back: &str) -> PageResult {
+    let strings = &posted.session.messages().debt_collection;
+
     let change = run_action(posted, move |books, form| {
         let (author, text) = (&form.session.principal, form.field_text("text"));
-        Ok(collections::contact_note_change(books, &case, form.id()?, author, text)?)
+        let change =
+            collections::contact_note_change(books, &case, form.id()?, author, text).map_err(Error::from);
+        change.map_err(|error| {
+            if error.is_about("text") { Error::for_field("text", strings.note_missing) } else { error }
+        })
     });
-    let request = match change.await? {
-        Ok(change) => CustomerRequest::Change(vec![change]),
-        Err(error) => return Ok(Err(error)),
-    };
+    let request = CustomerRequest::Change(vec![change.await?]);
     customer_changes::submit(posted, request).await?.ok_or_else(Error::page_not_found)?;
-    Ok(Ok(()))
+    Ok(redirect_with_flash(&posted.session, back, strings.note_added))
 }

@@ -4,13 +4,12 @@ use super::promise_state_badge;
 use crate::components::{render_tabs, render_toolbar};
 use crate::error::Error;
 use crate::i18n::fill;
-use crate::layout::{self, MessageSeverity};
+use crate::layout::{self, render_success};
 use crate::parameters::percent_encode;
 use crate::posted::{PostedForm, redirect_with_flash};
 use crate::session::Session;
-use crate::staff::forms::{FormError, PageResult, check_outcome, rejected_page, run_action};
-use crate::staff::loan_filter;
-use crate::staff::show;
+use crate::staff::forms::{PageResult, check_outcome, choices, run_action};
+use crate::staff::{loan_filter, show};
 use crate::table::{Cell, render_cursor_links, render_selection_form, render_table, selection_query};
 use fen_access::Operation;
 use fen_book::collections::WorkListSortOrder;
@@ -87,14 +86,11 @@ pub(super) async fn work_list_page(session: Session) -> PageResult {
     let strings = &session.messages().debt_collection;
     let list = load(&session).await?;
     // The list stays usable without contact details.
-    let contacts = join_all(list.loans.iter().map(|case| {
-        let customer = collections::borrower_customer_number(case);
-        session.query_customer_file(move |file| file.lookup_details(customer))
-    }))
-    .await;
+    let borrowers = list.loans.iter().map(collections::borrower_customer_number);
+    let contacts = join_all(borrowers.map(|customer| session.customer_details(customer))).await;
     let missing = contacts.iter().find_map(|contact| contact.as_ref().err()).map(show::unavailable_section);
     let contacts: Vec<CustomerDetails> =
-        contacts.into_iter().map(|contact| contact.ok().flatten().flatten().unwrap_or_default()).collect();
+        contacts.into_iter().map(|contact| contact.ok().flatten().unwrap_or_default()).collect();
     let is_dues = is_upcoming_dues_view(&session);
     let views = [
         ("", strings.overdue),
@@ -115,7 +111,7 @@ pub(super) async fn work_list_page(session: Session) -> PageResult {
         }
         @if let Some(missing) = missing { (missing) }
         @if list.loans.is_empty() {
-            (layout::render_message(MessageSeverity::Success, &html! { p { (strings.none_match) } }))
+            (render_success(strings.none_match))
         } @else {
             p.quiet { (fill!(strings.matching_loans, loans = count(list.total))) }
             (render_work_list(&session, &list, &contacts, is_dues))
@@ -135,13 +131,12 @@ pub(super) async fn work_list_page(session: Session) -> PageResult {
 fn render_work_list_filters(session: &Session) -> Html {
     let (staff, strings) = (&session.messages().staff_pages, &session.messages().debt_collection);
     if is_upcoming_dues_view(session) {
-        let choices = DAYS_AHEAD_CHOICES.map(|days| (days.to_string(), days.to_string()));
-        return layout::render_select(strings.days_ahead, "days", &choices, session.parameter("days"));
+        let days = DAYS_AHEAD_CHOICES.map(|days| (days.to_string(), days.to_string()));
+        return layout::render_select(strings.days_ahead, "days", &days, session.parameter("days"));
     }
     let mut ranges = vec![(String::new(), strings.all.to_owned())];
     ranges.extend(DAYS_PAST_DUE_RANGES.map(|(name, _, _)| (name.to_owned(), name.to_owned())));
-    let orders = [("days", staff.days_past_due_column), ("amount", staff.principal_owed)];
-    let orders = orders.map(|(name, label)| (name.to_owned(), label.to_owned()));
+    let orders = choices([("days", staff.days_past_due_column), ("amount", staff.principal_owed)]);
     html! {
         (layout::render_select(staff.days_past_due_column, "range", &ranges, session.parameter("range")))
         (layout::render_select(strings.sort_by, "sort", &orders, session.parameter("sort")))
@@ -212,35 +207,27 @@ pub(super) async fn handle_reminder_form(posted: PostedForm) -> PageResult {
     let (session, strings) = (&posted.session, &posted.session.messages().debt_collection);
     let back = format!("{WORK_LIST_URL_PATH}?{}", selection_query(&posted));
     let loans: Vec<LoanNumber> = posted.parse_numbers("loan")?;
-    let reminded = if loans.is_empty() || loans.len() > LOANS_PER_PAGE as usize {
-        Err(FormError::for_field("", fill!(strings.select_loans, loans_max = LOANS_PER_PAGE)))
-    } else {
-        run_action(&posted, move |books, _form| {
-            let mut cases = Vec::new();
-            for loan in loans {
-                cases.extend(collections::find_collection_case(books, loan)?);
-            }
-            let (mut done, mut failed) = (Vec::new(), Vec::new());
-            for (case, outcome) in cases.iter().zip(collections::record_reminders(books, &cases)?) {
-                match check_outcome(outcome) {
-                    Ok(_) => done.push(case.loan_id.0.to_string()),
-                    Err(error) => failed.push(error),
-                }
-            }
-            Ok((done, failed))
-        })
-        .await?
-    };
-    Ok(match reminded {
-        Ok((done, failed)) => {
-            let skipped = failed
-                .first()
-                .map(|error| fill!(strings.not_reminded, loans = failed.len(), reason = error.message));
-            let flash =
-                format!("{} {}", fill!(strings.reminded, loans = done.len()), skipped.unwrap_or_default());
-            // Of two parameters with one name, the last counts.
-            redirect_with_flash(session, &format!("{back}&letters={}", done.join(",")), flash.trim())
+    if loans.is_empty() || loans.len() > LOANS_PER_PAGE as usize {
+        return Err(Error::for_field("", fill!(strings.select_loans, loans_max = LOANS_PER_PAGE)));
+    }
+    let reminded = run_action(&posted, move |books, _form| {
+        let mut cases = Vec::new();
+        for loan in loans {
+            cases.extend(collections::find_collection_case(books, loan)?);
         }
-        Err(error) => rejected_page(&posted, strings.remind_selected, &back, &error, |_| html! {}),
-    })
+        let (mut done, mut failed) = (Vec::new(), Vec::new());
+        for (case, outcome) in cases.iter().zip(collections::record_reminders(books, &cases)?) {
+            match check_outcome(outcome) {
+                Ok(_) => done.push(case.loan_id.0.to_string()),
+                Err(error) => failed.push(error),
+            }
+        }
+        Ok((done, failed))
+    });
+    let (done, failed) = reminded.await?;
+    let skipped =
+        failed.first().map(|error| fill!(strings.not_reminded, loans = failed.len(), reason = error.message));
+    let flash = format!("{} {}", fill!(strings.reminded, loans = done.len()), skipped.unwrap_or_default());
+    // Of two parameters with one name, the last counts.
+    Ok(redirect_with_flash(session, &format!("{back}&letters={}", done.join(",")), flash.trim()))
 }

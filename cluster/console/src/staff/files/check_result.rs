@@ -1,9 +1,10 @@
 //! The result page of a file check: the findings of `fen batch check`, and the form that submits the file.
 
 use crate::components::is_blank;
-use crate::i18n::{MessageTemplate, Staff, fill};
-use crate::layout::{self, MessageSeverity, render_key_metrics};
+use crate::i18n::{MessageTemplate, Staff, file_problem, fill};
+use crate::layout::{self, render_key_metrics, render_success, render_warning};
 use crate::posted::PostedForm;
+use crate::staff::show;
 use crate::table::{Cell, render_table};
 use fen_payments::reason::ItemError;
 use fen_payments::repeats::{DuplicateItem, NonDuplicatePayment};
@@ -43,7 +44,7 @@ pub(super) fn render_payment_file_check_page(
     html! {
         p.quiet { (file.format) }
         (render_key_metrics(&metrics))
-        @if !check.needs_review() && is_blank(payee_check) { (layout::render_message(MessageSeverity::Success, &html! { p { (strings.no_errors) } })) }
+        @if !check.needs_review() && is_blank(payee_check) { (render_success(strings.no_errors)) }
         (render_warnings(strings, check))
         (payee_check)
         (render_item_errors(strings, checked.invalid_item_count, strings.rejected_as_invalid, &checked.error_samples))
@@ -58,7 +59,7 @@ fn render_warnings(strings: &Staff, check: &FileCheckResult) -> Html {
     let (inspection, file) = (&check.inspection, &check.inspection.registry_record);
     let mut notes: Vec<String> = Vec::new();
     if let Some(state) = check.existing_state {
-        notes.push(fill!(strings.was_submitted, state = state.name().replace('_', " ")));
+        notes.push(fill!(strings.was_submitted, state = show::localized_ledger_term(state.name())));
     }
     if file.needs_release {
         notes.push(strings.needs_approval.to_owned());
@@ -72,13 +73,13 @@ fn render_warnings(strings: &Staff, check: &FileCheckResult) -> Html {
             items = count(moved.item_count),
             requested_on = moved.requested_on,
             day,
-            reason = moved.reason.description()
+            reason = show::localized_ledger_term(moved.reason.description())
         ),
         None => fill!(
             strings.rejected_for_day,
             items = count(moved.item_count),
             requested_on = moved.requested_on,
-            reason = moved.reason.description()
+            reason = show::localized_ledger_term(moved.reason.description())
         ),
     }));
     if !inspection.validation_summary.duplicate_hashes.is_empty() {
@@ -88,7 +89,7 @@ fn render_warnings(strings: &Staff, check: &FileCheckResult) -> Html {
         ));
     }
     html! {
-        @if !notes.is_empty() { (layout::render_message(MessageSeverity::Warning, &html! { @for note in &notes { p { (note) } } })) }
+        @if !notes.is_empty() { (render_warning(html! { @for note in &notes { p { (note) } } })) }
     }
 }
 
@@ -105,7 +106,7 @@ fn render_item_errors(
         [
             Cell::number(strings.item, position),
             Cell::text(strings.id, id),
-            Cell::text(strings.audit_reason, html! { (error.message) " (" (error.reason.code()) ")" }),
+            Cell::text(strings.audit_reason, file_problem(&error.message, error.reason)),
         ]
     };
     html! {

@@ -1,6 +1,6 @@
 //! The payers and payees of a file that awaits approval.
 
-use crate::layout::{self, MessageSeverity};
+use crate::layout::render_warning;
 use crate::session::Session;
 use crate::staff::show;
 use crate::table::{Cell, render_cut_notice, render_table};
@@ -17,10 +17,7 @@ const ROWS_MAX: usize = 2_000;
 pub(super) fn render_parties_section(session: &Session, parties: Option<&FileParties>) -> Html {
     let strings = &session.messages().staff_pages;
     let Some(parties) = parties else {
-        return layout::render_message(
-            MessageSeverity::Warning,
-            &html! { p { (strings.file_parties_unknown) } },
-        );
+        return render_warning(strings.file_parties_unknown);
     };
     html! {
         h2 { (strings.file_payers) }

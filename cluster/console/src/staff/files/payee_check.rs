@@ -1,7 +1,7 @@
 //! Warns if a file names one person but credits another's account. The ledger pays by account number alone.
 
 use crate::i18n::fill;
-use crate::layout::{self, MessageSeverity};
+use crate::layout::render_warning;
 use crate::session::Session;
 use crate::staff::show;
 use crate::table::{Cell, render_cut_notice, render_table};
@@ -61,10 +61,10 @@ pub(super) async fn render_payee_name_mismatches(session: &Session, payees: Name
         return html! {};
     }
     let is_partial = payees.len() == NAMED_PAYEES_MAX;
-    let warning = |text: &str| layout::render_message(MessageSeverity::Warning, &html! { p { (text) } });
+
     let Ok(found) = session.query_customer_file(move |file| find_payee_name_mismatches(file, payees)).await
     else {
-        return warning(strings.payee_names_unchecked);
+        return render_warning(strings.payee_names_unchecked);
     };
     let row = |(account, name): &(AccountId, String)| {
         [
@@ -75,7 +75,7 @@ pub(super) async fn render_payee_name_mismatches(session: &Session, payees: Name
     let rows: Vec<_> = found.iter().flatten().map(row).collect();
     html! {
         @if !rows.is_empty() {
-            (warning(strings.payee_names_differ))
+            (render_warning(strings.payee_names_differ))
             (render_table(rows))
             (render_cut_notice(found.is_some_and(|found| found.len() == ROWS_MAX)))
         }

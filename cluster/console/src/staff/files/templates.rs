@@ -3,7 +3,6 @@
 use super::super::forms::PageResult;
 use super::super::show;
 use crate::error::Error;
-use crate::i18n::People;
 use crate::session::Session;
 use axum::extract::Path;
 use axum::http::header;
@@ -28,22 +27,15 @@ const FILE_TEMPLATES: [(&str, &str); 3] = [
     ("repayments.csv", "id,act,loan_id,amount,currency\r\n1,repay,5001,500.00,CNY\r\n"),
 ];
 
-fn template_title(strings: &People, name: &str) -> &'static str {
-    match name {
-        "payments.csv" => strings.template_payments,
-        "loans.csv" => strings.template_loans,
-        _ => strings.template_repayments,
-    }
-}
-
 /// Renders the download links.
 pub(super) fn render_template_links(session: &Session) -> Html {
     let strings = &session.messages().customer_pages;
+    let titles = [strings.template_payments, strings.template_loans, strings.template_repayments];
     html! {
         p { (strings.templates) " "
-            @for (index, (name, _)) in FILE_TEMPLATES.iter().enumerate() {
+            @for (index, ((name, _), title)) in FILE_TEMPLATES.iter().zip(titles).enumerate() {
                 @if index > 0 { " · " }
-                (show::render_link(&format!("/console/files/template/{name}"), template_title(strings, name)))
+                (show::render_link(&format!("/console/files/template/{name}"), title))
             }
         }
     }

@@ -2,15 +2,15 @@
 //!
 //! Each form carries its subject in hidden fields, so a rejected one is rendered again without a query.
 
-use super::commands::{FORM_OPERATIONS, MicrofinanceForm, parse_action};
+use super::commands::{MicrofinanceForm, parse_action};
 use crate::error::Error;
 use crate::i18n::{MessageCatalog, fill};
 use crate::layout;
+use crate::named::Named;
 use crate::posted::PostedForm;
 use crate::session::Session;
 use crate::staff::forms::{
-    ActionError, Done, FormError, FormFieldKind, FormInput, PageResult, rejected_page, require_account,
-    run_setting_form,
+    Done, FormFieldKind, FormInput, PageResult, rejected_page, require_account, run_setting_form,
 };
 use crate::staff::{products, show};
 use axum::extract::Path;
@@ -32,79 +32,61 @@ type VisibleField = (&'static str, &'static str, FormFieldKind, Option<&'static 
 /// The hidden fields of a form, or the initial values of visible ones.
 pub(super) type PresetFields<'a> = &'a [(&'static str, String)];
 
-/// Returns a command's title and its explanation.
-fn title_and_explanation(command: MicrofinanceForm) -> (&'static str, &'static str) {
+fn explanation(command: MicrofinanceForm) -> &'static str {
     let strings = &MessageCatalog::current().loan_servicing;
     match command {
-        MicrofinanceForm::Disburse => (strings.disburse_takings, strings.disburse_takings_help),
-        MicrofinanceForm::AddGuarantee => (strings.add_guarantor, strings.add_guarantor_help),
-        MicrofinanceForm::ReleaseGuarantee => (strings.release_guarantee, ""),
-        MicrofinanceForm::CallGuarantee => (strings.call_guarantee, strings.call_guarantee_help),
-        MicrofinanceForm::RegisterCollateral => (strings.put_collateral, strings.put_collateral_help),
-        MicrofinanceForm::PledgeCollateral => (strings.pledge_collateral, strings.pledge_collateral_help),
-        MicrofinanceForm::ReleaseCollateral => (strings.release_collateral, ""),
-        MicrofinanceForm::SetLendingGroupMembers => (strings.set_group, strings.set_group_help),
-        MicrofinanceForm::SecureByGroupGuarantee => (strings.secure_by_group, strings.secure_by_group_help),
-        MicrofinanceForm::CallGroupGuarantee => (strings.call_group, strings.call_group_help),
-        MicrofinanceForm::SetCoverPolicy => (strings.set_cover_policy, strings.set_cover_policy_help),
+        MicrofinanceForm::Disburse => strings.disburse_takings_help,
+        MicrofinanceForm::AddGuarantee => strings.add_guarantor_help,
+        MicrofinanceForm::CallGuarantee => strings.call_guarantee_help,
+        MicrofinanceForm::RegisterCollateral => strings.put_collateral_help,
+        MicrofinanceForm::PledgeCollateral => strings.pledge_collateral_help,
+        MicrofinanceForm::SetLendingGroupMembers => strings.set_group_help,
+        MicrofinanceForm::SecureByGroupGuarantee => strings.secure_by_group_help,
+        MicrofinanceForm::CallGroupGuarantee => strings.call_group_help,
+        MicrofinanceForm::SetCoverPolicy => strings.set_cover_policy_help,
+        MicrofinanceForm::ReleaseGuarantee | MicrofinanceForm::ReleaseCollateral => "",
     }
 }
 
 fn visible_fields(command: MicrofinanceForm) -> Vec<VisibleField> {
-    use FormFieldKind::{AmountInSelectedCurrency, Date, Decimal, Id, Integer, Text};
-    const REQUIRED_EMPTY_FIELD: Option<&str> = Some("");
+    use FormFieldKind::{Date, Decimal, Integer, Text};
+    const REQUIRED: Option<&str> = Some("");
     let (staff, strings) =
         (&MessageCatalog::current().staff_pages, &MessageCatalog::current().loan_servicing);
-    let amount = ("amount", staff.amount, AmountInSelectedCurrency, REQUIRED_EMPTY_FIELD);
-    let item = ("collateral_id", strings.item_number, Id, REQUIRED_EMPTY_FIELD);
+    let amount = ("amount", staff.amount, Decimal, REQUIRED);
+    let item = ("collateral_id", strings.item_number, Text, REQUIRED);
     match command {
         MicrofinanceForm::Disburse => vec![
-            ("product_id", staff.product, Id, REQUIRED_EMPTY_FIELD),
+            ("product_id", staff.product, Text, REQUIRED),
             amount,
-            ("fee", strings.fixed_fee, AmountInSelectedCurrency, REQUIRED_EMPTY_FIELD),
-            ("share", strings.share_percent, Decimal, REQUIRED_EMPTY_FIELD),
-            ("final_on", strings.final_date, Date, REQUIRED_EMPTY_FIELD),
-            ("minimum", strings.minimum, AmountInSelectedCurrency, None),
+            ("fee", strings.fixed_fee, Decimal, REQUIRED),
+            ("share", strings.share_percent, Decimal, REQUIRED),
+            ("final_on", strings.final_date, Date, REQUIRED),
+            ("minimum", strings.minimum, Decimal, None),
             ("period_days", strings.period_days, Integer, Some("30")),
-            ("yearly_takings", strings.yearly_takings, AmountInSelectedCurrency, None),
+            ("yearly_takings", strings.yearly_takings, Decimal, None),
             ("sale_code", strings.sale_code, Integer, None),
         ],
         MicrofinanceForm::AddGuarantee => {
-            vec![("guarantor_account_id", strings.guarantor_account, Id, REQUIRED_EMPTY_FIELD), amount]
+            vec![("guarantor_account_id", strings.guarantor_account, Text, REQUIRED), amount]
         }
         MicrofinanceForm::RegisterCollateral => {
-            vec![
-                item,
-                ("kind", staff.kind, Text, REQUIRED_EMPTY_FIELD),
-                ("value", strings.valuation, AmountInSelectedCurrency, REQUIRED_EMPTY_FIELD),
-            ]
+            vec![item, ("kind", staff.kind, Text, REQUIRED), ("value", strings.valuation, Decimal, REQUIRED)]
         }
         MicrofinanceForm::PledgeCollateral => {
-            vec![item, amount, ("owner_account_id", strings.owner_account, Id, None)]
+            vec![item, amount, ("owner_account_id", strings.owner_account, Text, None)]
         }
         MicrofinanceForm::SetLendingGroupMembers => vec![("members", strings.member_accounts, Text, None)],
         MicrofinanceForm::SetCoverPolicy => vec![
-            ("guarantee", strings.guarantee_weight, Decimal, REQUIRED_EMPTY_FIELD),
-            ("collateral", strings.collateral_weight, Decimal, REQUIRED_EMPTY_FIELD),
-            ("group", strings.group_weight, Decimal, REQUIRED_EMPTY_FIELD),
+            ("guarantee", strings.guarantee_weight, Decimal, REQUIRED),
+            ("collateral", strings.collateral_weight, Decimal, REQUIRED),
+            ("group", strings.group_weight, Decimal, REQUIRED),
         ],
         MicrofinanceForm::ReleaseGuarantee
         | MicrofinanceForm::CallGuarantee
         | MicrofinanceForm::ReleaseCollateral
         | MicrofinanceForm::SecureByGroupGuarantee
         | MicrofinanceForm::CallGroupGuarantee => Vec::new(),
-    }
-}
-
-/// Returns the display name of a kind of collateral.
-pub(super) fn collateral_kind_label(name: &str) -> &'static str {
-    let strings = &MessageCatalog::current().loan_servicing;
-    match name {
-        "property" => strings.kind_property,
-        "vehicle" => strings.kind_vehicle,
-        "equipment" => strings.kind_equipment,
-        "inventory" => strings.kind_inventory,
-        _ => strings.kind_other,
     }
 }
 
@@ -121,10 +103,10 @@ fn render_command_form(
     products: &[(String, String)],
     input: FormInput<'_>,
 ) -> Html {
-    let ((title, help), fields) = (title_and_explanation(command), visible_fields(command));
+    let (help, fields) = (explanation(command), visible_fields(command));
     let kinds: Vec<(String, String)> = CollateralKind::ALL
         .iter()
-        .map(|kind| (kind.name().to_owned(), collateral_kind_label(kind.name()).to_owned()))
+        .map(|kind| (kind.name().to_owned(), show::localized_ledger_term(kind.name())))
         .collect();
     let given =
         |name: &str| subject.iter().find(|(field, _)| *field == name).map(|(_, value)| value.as_str());
@@ -146,9 +128,9 @@ fn render_command_form(
                 (input.render_optional_field(label, name, kind, given(name).unwrap_or_default()))
             }
         }
-        button.grave[is_destructive] { (title) }
+        button.grave[is_destructive].plain[fields.is_empty() && !is_destructive] { (command.title()) }
     };
-    layout::render_post_form(session, &format!("/console/microfinance/{}", command.operation().name()), &body)
+    layout::render_post_form(session, &format!("/console/microfinance/{}", command.name()), &body)
 }
 
 /// Renders the forms that the user may submit, as a row of actions.
@@ -159,24 +141,9 @@ pub(super) fn render_permitted_forms(
     products: &[(String, String)],
 ) -> Html {
     html! { @for command in commands.iter().copied() {
-        @if session.has_permission(command.operation().permission()) {
-            details name="act" { summary { (title_and_explanation(command).0) } (render_command_form(session, command, subject, products, FormInput::default())) }
-        }
-    } }
-}
-
-/// Renders a form without fields, for a row of a table.
-pub(super) fn render_row_action(
-    session: &Session,
-    command: MicrofinanceForm,
-    subject: PresetFields<'_>,
-) -> Html {
-    html! { @if session.has_permission(command.operation().permission()) {
-        (layout::render_post_form(session, &format!("/console/microfinance/{}", command.operation().name()), &html! {
-            @for (name, value) in subject { input type="hidden" name=(name) value=(value); }
-            @let (title, help) = title_and_explanation(command);
-            button.plain title=(help) { (title) }
-        }))
+        @if command.is_offered(session) {
+                (layout::render_action(command.title(), &render_command_form(session, command, subject, products, FormInput::default())))
+            }
     } }
 }
 
@@ -218,21 +185,21 @@ fn result_page_url(form: &PostedForm, command: MicrofinanceForm, loan: LoanNumbe
 }
 
 /// Explains a microfinance rejection, with the label of its field if the form shows that field.
-fn rejection_to_form_error(command: MicrofinanceForm, status: MicrofinanceStatus) -> FormError {
-    let messages = MessageCatalog::current();
-    if let Some(translated) = messages.language.message_for_code("cli-status", status.name()) {
-        return FormError::for_field(status.field(), translated);
-    }
+fn rejection_to_form_error(command: MicrofinanceForm, status: MicrofinanceStatus) -> Error {
     let visible = visible_fields(command).into_iter().find(|(name, ..)| *name == status.field());
     let label = visible.map_or_else(
         || show::localized_ledger_term(status.field().trim_end_matches("_id")),
         |(_, label, ..)| label.to_owned(),
     );
-    FormError::for_field(status.field(), format!("{label}: {}.", status.reason()))
+    let translated = MessageCatalog::current().language.message_for_code("cli-status", status.name());
+    Error::for_field(
+        status.field(),
+        translated.map_or_else(|| format!("{label}: {}.", status.reason()), str::to_owned),
+    )
 }
 
 /// Sends a form's command.
-fn send(books: &dyn Connection, form: &PostedForm, command: MicrofinanceForm) -> Result<Done, ActionError> {
+fn send(books: &dyn Connection, form: &PostedForm, command: MicrofinanceForm) -> Result<Done, Error> {
     let (messages, account) = (MessageCatalog::current(), form.object_id("account_id").unwrap_or_default());
     let is_for_product = command == MicrofinanceForm::SetCoverPolicy;
     let ledger = if is_for_product { 0 } else { require_account(books, account, "")?.ledger.get() };
@@ -240,30 +207,23 @@ fn send(books: &dyn Connection, form: &PostedForm, command: MicrofinanceForm) ->
     let page = result_page_url(form, command, action.loan_id().unwrap_or_default());
     let outcome = change_agreement(books, account, None, AgreementAction::Microfinance(action))?;
     if let Some(status) = MicrofinanceStatus::from_name(&outcome.status) {
-        return Err(rejection_to_form_error(command, status).into());
+        return Err(rejection_to_form_error(command, status));
     }
-    Done::of(
-        outcome,
-        page,
-        &fill!(messages.loan_servicing.completed, action = title_and_explanation(command).0),
-    )
+    Done::of(outcome, page, &fill!(messages.loan_servicing.completed, action = command.title()))
 }
 
 pub(super) async fn submit(Path(name): Path<String>, posted: PostedForm) -> PageResult {
     let session = &posted.session;
-    let (command, _) = FORM_OPERATIONS
-        .into_iter()
-        .find(|(_, operation)| operation.name() == name)
-        .ok_or_else(Error::page_not_found)?;
+    let command = MicrofinanceForm::from_name(&name)?;
     let back = result_page_url(&posted, command, LoanNumber(posted.object_id("loan_id").unwrap_or_default()));
-    let error = match run_setting_form(&posted, &back, move |books, form| send(books, form, command)).await? {
+    let error = match run_setting_form(&posted, &back, move |books, form| send(books, form, command)).await {
         Ok(page) => return Ok(page),
-        Err(error) => error,
+        Err(error) => error.into_form_rejection()?,
     };
     let subject = TARGET_ID_FIELDS.map(|field| (field, posted.field_text(field).to_owned()));
     let products =
         if command == MicrofinanceForm::Disburse { product_choices(session).await } else { Vec::new() };
-    Ok(rejected_page(&posted, title_and_explanation(command).0, &back, &error, |input| {
+    rejected_page(&posted, command.title(), &back, error, |input| {
         render_command_form(session, command, &subject, &products, input)
-    }))
+    })
 }

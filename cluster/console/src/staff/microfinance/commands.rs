@@ -1,15 +1,15 @@
 //! Converts the submitted fields of a microfinance form into a ledger command. The fields have the names that
 //! they have in `fen exec`, so a rejection identifies its field directly.
 
+use crate::error::Error;
+use crate::i18n::MessageCatalog;
+use crate::named::Named;
 use crate::posted::PostedForm;
+use crate::session::Session;
 use crate::staff::fields;
-use crate::staff::forms::{ActionError, FormError};
 use fen_access::Operation;
 use fen_book::microfinance::{CollateralKind, MicrofinanceAction, ProvisionCoverPolicy, TakingsTerms};
 use fen_book::{AccountId, Amount, LoanNumber, ProductNumber};
-use fen_json::FieldError;
-use fen_terms::Percent;
-use fen_workflows::input;
 use fen_workflows::order::candidate_numbers_in_slot;
 
 /// The operations that have a form.
@@ -28,46 +28,47 @@ pub(super) enum MicrofinanceForm {
     SetCoverPolicy,
 }
 
-/// Each command with its operation, whose name is also the last part of the form's address.
-pub(super) const FORM_OPERATIONS: [(MicrofinanceForm, Operation); 11] = [
-    (MicrofinanceForm::Disburse, Operation::DisburseTakingsLoan),
-    (MicrofinanceForm::AddGuarantee, Operation::AddGuarantee),
-    (MicrofinanceForm::ReleaseGuarantee, Operation::ReleaseGuarantee),
-    (MicrofinanceForm::CallGuarantee, Operation::CallGuarantee),
-    (MicrofinanceForm::RegisterCollateral, Operation::PutCollateral),
-    (MicrofinanceForm::PledgeCollateral, Operation::PledgeCollateral),
-    (MicrofinanceForm::ReleaseCollateral, Operation::ReleaseCollateral),
-    (MicrofinanceForm::SetLendingGroupMembers, Operation::SetGroup),
-    (MicrofinanceForm::SecureByGroupGuarantee, Operation::SecureByGroup),
-    (MicrofinanceForm::CallGroupGuarantee, Operation::CallGroup),
-    (MicrofinanceForm::SetCoverPolicy, Operation::SetCoverPolicy),
-];
+impl Named for MicrofinanceForm {
+    fn entries() -> Vec<(Self, &'static str, &'static str)> {
+        let strings = &MessageCatalog::current().loan_servicing;
+        vec![
+            (Self::Disburse, "disburse_takings_loan", strings.disburse_takings),
+            (Self::AddGuarantee, "add_guarantee", strings.add_guarantor),
+            (Self::ReleaseGuarantee, "release_guarantee", strings.release_guarantee),
+            (Self::CallGuarantee, "call_guarantee", strings.call_guarantee),
+            (Self::RegisterCollateral, "put_collateral", strings.put_collateral),
+            (Self::PledgeCollateral, "pledge_collateral", strings.pledge_collateral),
+            (Self::ReleaseCollateral, "release_collateral", strings.release_collateral),
+            (Self::SetLendingGroupMembers, "set_group", strings.set_group),
+            (Self::SecureByGroupGuarantee, "secure_by_group", strings.secure_by_group),
+            (Self::CallGroupGuarantee, "call_group", strings.call_group),
+            (Self::SetCoverPolicy, "set_cover_policy", strings.set_cover_policy),
+        ]
+    }
+}
 
 impl MicrofinanceForm {
-    pub(super) fn operation(self) -> Operation {
-        let found = FORM_OPERATIONS.into_iter().find(|(command, _)| *command == self);
-        found.expect("every command is listed").1
+    /// Returns whether the user may submit the form, which has the name of its operation.
+    pub(super) fn is_offered(self, session: &Session) -> bool {
+        Operation::from_name(self.name())
+            .is_some_and(|operation| session.has_permission(operation.permission()))
     }
 }
 
 /// Reads an amount. An empty field is zero, which the ledger rejects where an amount is required.
-fn amount(form: &PostedForm, field: &str, ledger: u32) -> Result<Amount, FormError> {
+fn amount(form: &PostedForm, field: &str, ledger: u32) -> Result<Amount, Error> {
     Ok(form.optional(field, |form, field| form.amount_or_zero(field, ledger))?.unwrap_or(Amount::ZERO))
-}
-
-fn percent(form: &PostedForm, field: &str) -> Result<Percent, FieldError> {
-    input::parse_percent_field(field, form.field_text(field))
 }
 
 fn parse_disbursement(
     form: &PostedForm,
     account: AccountId,
     ledger: u32,
-) -> Result<MicrofinanceAction, ActionError> {
+) -> Result<MicrofinanceAction, Error> {
     let terms = TakingsTerms {
         amount: amount(form, "amount", ledger)?,
         fee: amount(form, "fee", ledger)?,
-        share: percent(form, "share")?,
+        share: form.percent("share")?,
         final_due_date: form.date("final_on")?,
         minimum: amount(form, "minimum", ledger)?,
         period_days: form.count("period_days")?,
@@ -90,7 +91,7 @@ pub(super) fn parse_action(
     command: MicrofinanceForm,
     account: AccountId,
     ledger: u32,
-) -> Result<MicrofinanceAction, ActionError> {
+) -> Result<MicrofinanceAction, Error> {
     use MicrofinanceAction as Action;
     use MicrofinanceForm as Form;
     let (id, loan, item) = (form.id()?, || form.object_id("loan_id"), || form.object_id("collateral_id"));
@@ -134,9 +135,9 @@ pub(super) fn parse_action(
         Form::CallGroupGuarantee => Action::CallGroup { id, loan_id: LoanNumber(loan()?) },
         Form::SetCoverPolicy => {
             let policy = ProvisionCoverPolicy {
-                guarantee_weight: percent(form, "guarantee")?,
-                collateral: percent(form, "collateral")?,
-                group: percent(form, "group")?,
+                guarantee_weight: form.percent("guarantee")?,
+                collateral: form.percent("collateral")?,
+                group: form.percent("group")?,
             };
             Action::SetCoverPolicy { product_id: ProductNumber(form.object_id("product_id")?), policy }
         }

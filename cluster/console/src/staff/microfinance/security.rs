@@ -1,6 +1,6 @@
 //! The security of a loan, and the collateral, guarantees and group of an account.
 
-use super::actions::{collateral_kind_label, render_permitted_forms, render_row_action};
+use super::actions::render_permitted_forms;
 use super::commands::MicrofinanceForm;
 use crate::components::render_labelled_values;
 use crate::error::Error;
@@ -85,8 +85,8 @@ fn render_guarantors(session: &Session, security: &LoanSecurityResponse) -> Html
         let mut subject = loan_preset_fields(security);
         subject.push(("guarantor_account_id", format_id(guarantee.guarantor_account_id.0)));
         let actions = html! { div.toolbar {
-            @if security.overdue.0 > 0 { (render_row_action(session, MicrofinanceForm::CallGuarantee, &subject)) }
-            (render_row_action(session, MicrofinanceForm::ReleaseGuarantee, &subject))
+            @if security.overdue.0 > 0 { (render_permitted_forms(session, &[MicrofinanceForm::CallGuarantee], &subject, &[])) }
+            (render_permitted_forms(session, &[MicrofinanceForm::ReleaseGuarantee], &subject, &[]))
         } };
         [
             Cell::text(staff.account, render_account_link(guarantee.guarantor_account_id)),
@@ -117,7 +117,7 @@ fn render_pledges(session: &Session, security: &LoanSecurityResponse) -> Html {
             Cell::amount(strings.cover, money(security.ledger, pledge.cover.0)),
             Cell::text(
                 staff.action,
-                render_row_action(session, MicrofinanceForm::ReleaseCollateral, &subject),
+                render_permitted_forms(session, &[MicrofinanceForm::ReleaseCollateral], &subject, &[]),
             ),
         ]
     };
@@ -172,7 +172,7 @@ fn render_collateral_register(session: &Session, ledger: u32, collateral: &[Coll
     let row = |item: &CollateralResponse| {
         [
             Cell::text(strings.item_number, format_id(item.collateral_id.0)),
-            Cell::text(staff.kind, collateral_kind_label(&item.kind)),
+            Cell::text(staff.kind, show::localized_ledger_term(&item.kind)),
             Cell::amount(strings.valuation, money(ledger, item.value.0)),
             Cell::number(
                 strings.pledged,

@@ -36,7 +36,7 @@ pub(in crate::staff) fn render_takings_terms(loan: &TakingsLoanResponse) -> Html
 /// Renders for each account the form for a new takings loan, and a link to the account's security.
 pub(in crate::staff) async fn render_account_actions(session: &Session, accounts: &[Account]) -> Html {
     let strings = &session.messages().loan_servicing;
-    let may_lend = session.has_permission(MicrofinanceForm::Disburse.operation().permission());
+    let may_lend = MicrofinanceForm::Disburse.is_offered(session);
     let products = if may_lend { product_choices(session).await } else { Vec::new() };
     html! {
         @for account in accounts {

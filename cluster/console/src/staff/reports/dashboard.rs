@@ -11,7 +11,6 @@ use crate::layout::{self, render_key_metrics};
 use crate::session::Session;
 use crate::staff::forms::PageResult;
 use crate::staff::show;
-use crate::sum_cache::FreshnessPolicy;
 use crate::table::{Cell, render_table};
 use fen_book::collections::{DAYS_PAST_DUE_BUCKETS, GroupBy};
 use fen_connection::{Connection, ConnectionError};
@@ -56,7 +55,7 @@ fn load(books: &dyn Connection) -> Result<DashboardReports, ConnectionError> {
 
 pub(super) async fn dashboard_page(session: Session) -> PageResult {
     let (staff, strings) = (&session.messages().staff_pages, &session.messages().reports);
-    let found = session.cached_totals("dashboard", FreshnessPolicy::UntilChanged, load).await?;
+    let found = session.cached_totals("dashboard", load).await?;
     let body = show::render_cached_aggregate("dashboard", &found, |dashboard| {
         html! {
             @if dashboard.monthly_quality_history.rows.is_empty() { p { (staff.no_loans) } }

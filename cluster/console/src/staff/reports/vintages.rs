@@ -5,7 +5,6 @@ use super::{
 };
 use crate::charts::{self, Chart, Series};
 use crate::i18n::MessageCatalog;
-use crate::staff::show;
 use crate::table::{Cell, render_table};
 use fen_book::collections::GroupBy;
 use fen_json::collections::{VintageCurves, VintagePoint};
@@ -49,10 +48,7 @@ fn render_vintage_section(ledger: u32, points: &[&VintagePoint]) -> Html {
                 curve.get(&months).map(|point| format_optional_percent(point.bad_30_percent.as_deref()));
             Cell::number(&months.to_string(), percent.unwrap_or_default())
         };
-        let head = [
-            Cell::text(staff.month, show::render_date_cell(vintage)),
-            Cell::number(staff.drawn, money(ledger, disbursed)),
-        ];
+        let head = [Cell::date(staff.month, vintage), Cell::number(staff.drawn, money(ledger, disbursed))];
         head.into_iter().chain((0..=oldest).map(cell)).collect::<Vec<_>>()
     });
     html! {

@@ -2,17 +2,18 @@
 //!
 //! The lookups only add detail. If one fails, the description omits that detail.
 
-use crate::i18n::MessageCatalog;
+use crate::i18n::{MessageCatalog, fill};
 use crate::staff::show;
 use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOperation};
 use fen_book::loan::command::LoanCommand;
+use fen_book::loan::money::Money;
 use fen_book::loan::order::{ALL_AMOUNTS_DUE, LoanAction, LoanOperation};
 use fen_book::microfinance::MicrofinanceAction;
 use fen_book::{AccountId, Amount, BusinessDate, LoanNumber, Transfer, TransferFlags, reversal};
 use fen_connection::Connection;
 use fen_ledger::Body;
 use fen_terms::{Rate, RateBasis};
-use fen_workflows::formatting::{format_reference, parse_id};
+use fen_workflows::formatting::format_reference;
 use fen_workflows::loan::LoanResponse;
 use maud::{Html, html};
 
@@ -57,10 +58,6 @@ pub(super) fn find_loan(books: &dyn Connection, loan: LoanNumber) -> Option<Loan
     books.loan(loan).ok().flatten()
 }
 
-pub(super) fn borrower_account(loan: &LoanResponse) -> AccountId {
-    AccountId::new(parse_id(&loan.account_id).unwrap_or_default())
-}
-
 /// Returns the loan events of a command.
 pub(super) fn loan_events(command: &Body) -> Vec<LoanOperation> {
     let Body::Loans(body) = command else { return Vec::new() };
@@ -75,6 +72,18 @@ pub(super) fn agreement_operations(command: &Body) -> Vec<AgreementOperation> {
     } else {
         Vec::new()
     }
+}
+
+/// Returns the accounts that a command names.
+pub(in crate::staff) fn named_accounts(command: &Body) -> Vec<AccountId> {
+    let mut accounts: Vec<_> = agreement_operations(command).iter().map(|order| order.account_id).collect();
+    accounts.extend(loan_events(command).iter().filter_map(|event| event.act.account()));
+    if let Body::Transfers(transfers) = command {
+        accounts.extend(transfers.iter().flat_map(|sent| [sent.debit_account_id, sent.credit_account_id]));
+    } else if let Body::Limits(changes) = command {
+        accounts.extend(changes.iter().map(|change| change.account_id));
+    }
+    accounts
 }
 
 /// Renders a line for each event of a command. It is empty for a kind of command that no form sends.
@@ -103,6 +112,10 @@ pub(super) fn describe_events(books: &dyn Connection, command: &Body) -> Vec<Eve
     {
         let mut event = Event::new(&show::localized_ledger_term("put_product"));
         event.add(staff.product, Some(show::product_link(&product.id.to_string())));
+        let money = |amount: Money| show::money(product.ledger.get(), amount.get().unsigned_abs());
+        event.add(staff.amounts, product.amount.max.map(|high| fill!(staff.up_to, high = money(high))));
+        event.add(staff.rate, product.terms.rate.map(format_rate));
+        event.add(staff.periods, product.terms.periods);
         let (floating, repricing) = (product.pricing.floating_rate, product.pricing.repricing);
         let reference = floating.map(|floating| format!("{} %", floating.reference));
         event.add(MessageCatalog::current().loan_servicing.reference_rate, reference);
@@ -129,7 +142,8 @@ fn describe_transfer(books: &dyn Connection, transfer: &Transfer) -> Event {
     // A post or a release names only its reservation.
     let reservation = Some(transfer.pending_id).filter(|id| !id.is_zero());
     let parties = reservation.and_then(|id| books.transfer(id).ok().flatten()).unwrap_or(*transfer);
-    let people = &MessageCatalog::current().customer_pages;
+    let (people, voucher) =
+        (&MessageCatalog::current().customer_pages, show::localized_ledger_term("journal voucher"));
     let mut event = Event::new(if parties.flags.contains(TransferFlags::CLOSING_DEBIT) {
         if is_release { people.reopen_account } else { people.close_account }
     } else if is_release {
@@ -138,6 +152,8 @@ fn describe_transfer(books: &dyn Connection, transfer: &Transfer) -> Event {
         staff.reservation
     } else if reversal::reversed_payment_id(transfer).is_some() {
         staff.reverse
+    } else if fen_book::voucher::is_voucher(transfer) {
+        &voucher
     } else {
         staff.payment
     });
@@ -163,7 +179,7 @@ fn describe_loan(books: &dyn Connection, operation: &LoanOperation) -> Event {
     } else {
         event.add(staff.loan, Some(show::loan_link(operation.loan_id)));
         if let Some(loan) = find_loan(books, operation.loan_id) {
-            event.add_account(messages.debt_collection.borrower, borrower_account(&loan));
+            event.add_account(messages.debt_collection.borrower, show::account_id(&loan.account_id));
             event.add(staff.product, Some(show::product_link(&loan.product_id)));
         }
         event.add_account(staff.account, act.account().unwrap_or_default());
@@ -206,6 +222,11 @@ fn describe_agreement(books: &dyn Connection, order: &AgreementOperation) -> Eve
         }
         if let AddGuarantee { amount: guaranteed, .. } = action {
             amount = Some(*guaranteed);
+        } else if let MicrofinanceAction::SetCoverPolicy { policy, .. } = action {
+            let strings = &messages.loan_servicing;
+            event.add(strings.guarantee_weight, Some(policy.guarantee_weight.to_string()));
+            event.add(strings.collateral_weight, Some(policy.collateral.to_string()));
+            event.add(strings.group_weight, Some(policy.group.to_string()));
         } else if let CallGuarantee { loan_id, .. } | CallGroup { loan_id, .. } = action {
             let overdue = find_loan(books, *loan_id).map(|loan| loan.overdue.total().0.unsigned_abs());
             event.add_amount(books, staff.past_due, overdue.map(Amount::new));

@@ -1,10 +1,9 @@
 //! Renders what a command would do, from the ledger's preview: postings, balances and schedules.
 
-use super::command::{
-    agreement_operations, borrower_account, describe_events, find_loan, ledger_of, loan_events,
-};
+use super::command::{agreement_operations, describe_events, find_loan, ledger_of, loan_events};
 use super::{Forecast, render_warning};
 use crate::i18n::{MessageCatalog, fill};
+use crate::staff::loan_view::{load_loan, render_instalments};
 use crate::staff::{deposit_products, show};
 use crate::table::{Cell, render_table};
 use fen_book::agreement::command::AgreementAction;
@@ -34,21 +33,26 @@ pub(super) fn render_effects(books: &dyn Connection, command: &Body, forecast: &
     match forecast {
         Forecast::Preview(preview) => render_preview(books, command, preview),
         Forecast::SpansShards => html! { p.message.careful { (strings.no_preview_across_shards) } },
-        Forecast::NeedsApproval => html! {
-            p.message.careful { (strings.will_need_approval) }
-            @for loan in loan_events(command).iter().filter_map(|event| rescheduled_loan(books, event)) {
-                (render_loan_change(books, &loan))
-            }
-        },
+        Forecast::NeedsApproval => {
+            html! { p.message.careful { (strings.will_need_approval) } (render_loans(books, command)) }
+        }
     }
 }
 
-/// Returns a loan as a rescheduling would leave it. Unlike a preview, this query needs no approval.
-fn rescheduled_loan(books: &dyn Connection, event: &LoanOperation) -> Option<LoanResponse> {
-    let LoanAction::Reschedule(change) = event.act else { return None };
-    let effective_on = event.effective_on.day().filter(|_| !event.effective_on.is_zero());
-    let request = ReschedulePreviewRequest { loan_id: event.loan_id, effective_on, change };
-    books.run_report(report_query::LoanPreview(request)).ok()?.pop()??.loan
+/// Renders a command's loans without a preview: what each owes, or what a rescheduling would leave, which a query tells.
+pub(super) fn render_loans(books: &dyn Connection, command: &Body) -> Html {
+    let reschedule = |event: &LoanOperation| {
+        let LoanAction::Reschedule(change) = event.act else { return None };
+        let effective_on = event.effective_on.day().filter(|_| !event.effective_on.is_zero());
+        let request = ReschedulePreviewRequest { loan_id: event.loan_id, effective_on, change };
+        books.run_report(report_query::LoanPreview(request)).ok()?.pop()??.loan
+    };
+    html! {
+        @for event in &loan_events(command) {
+            @if let Some(loan) = reschedule(event) { (render_loan_change(books, &loan)) }
+            @else if let Ok(Some(view)) = load_loan(books, event.loan_id.get()) { (view.render_amounts_owed()) }
+        }
+    }
 }
 
 fn render_preview(books: &dyn Connection, command: &Body, preview: &Preview) -> Html {
@@ -85,7 +89,7 @@ fn open_instalments(loan: &LoanResponse) -> Vec<&InstalmentView> {
 fn render_loan_change(books: &dyn Connection, after: &LoanResponse) -> Html {
     let (staff, strings) =
         (&MessageCatalog::current().staff_pages, &MessageCatalog::current().loan_servicing);
-    let ledger = ledger_of(books, borrower_account(after));
+    let ledger = ledger_of(books, show::account_id(&after.account_id));
     let summarise = |loan: &LoanResponse| {
         let open = open_instalments(loan);
         let sum = |of: fn(&InstalmentView) -> i128| money(ledger, open.iter().map(|row| of(row)).sum());
@@ -113,21 +117,10 @@ fn render_loan_change(books: &dyn Connection, after: &LoanResponse) -> Html {
             Cell::text(staff.after, new),
         ]
     });
-    let open = open_instalments(after);
-    let rows = open.iter().map(|row| {
-        let (owed, charges) = (row.outstanding, row.outstanding.fees.0 + row.outstanding.penalties.0);
-        [
-            Cell::text(staff.due_on, show::render_date_cell(&row.due_on)),
-            Cell::number(staff.principal, money(ledger, owed.principal.0)),
-            Cell::number(staff.interest, money(ledger, owed.interest.0)),
-            Cell::number(staff.fees_owed, money(ledger, charges)).optional(charges != 0),
-            Cell::number(staff.total, money(ledger, owed.total().0)),
-        ]
-    });
     html! {
         h2 { (staff.loan) }
         (render_table(changes))
-        @if !open.is_empty() { details { summary { (strings.new_schedule) } (render_table(rows)) } }
+        details { summary { (strings.new_schedule) } (render_instalments(after, ledger)) }
     }
 }
 
@@ -174,7 +167,8 @@ fn find_warning(books: &dyn Connection, command: &Body, accounts: &[Account]) ->
             return None;
         };
         let loan = find_loan(books, event.loan_id)?;
-        let (ledger, owed) = (ledger_of(books, borrower_account(&loan)), loan.payoff.0.unsigned_abs());
+        let (ledger, owed) =
+            (ledger_of(books, show::account_id(&loan.account_id)), loan.payoff.0.unsigned_abs());
         let is_excess = amount != ALL_AMOUNTS_DUE && amount.get() > owed;
         return is_excess
             .then(|| html! { (fill!(strings.more_than_owed, owed = show::money(ledger, owed))) });

@@ -26,7 +26,6 @@ console-operators-unknown = not known yet
 console-operators-transfers-hour = Transfers per second in the last hour (UTC)
 console-operators-p99-hour = p99 latency of payments in the last hour, ms (UTC)
 console-operators-local-ledger = This is a local ledger: there are no nodes to manage.
-console-operators-files-open = Unfinished payment files
 console-operators-node = Node
 console-operators-state = State
 console-operators-up = up

@@ -67,3 +67,4 @@ console-reports-voucher-reversed = All lines of the voucher are reversed.
 console-reports-one-side = Enter either a debit or a credit in each line.
 console-reports-no-lines = Enter at least one debit and one credit.
 console-reports-unbalanced = Debits of { $debits } do not equal credits of { $credits }.
+console-reports-not-set-up = The bank has no business date yet. An administrator sets it up on the home page.

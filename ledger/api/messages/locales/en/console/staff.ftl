@@ -15,10 +15,9 @@ console-staff-calculator = Schedule calculator
 ## Search.
 
 console-staff-search-help = Enter any part of a name, identity number or telephone number; a customer, account, loan or transfer number, a reference, or the message id of a payment file; or text from a payer: a name, an IBAN or a purpose.
-console-staff-search-for = Search for
 console-staff-results-for = Search: { $text }
 console-staff-search-is-incomplete = The search is incomplete, because these shards are unavailable: { $shards }
-console-staff-no-results = No results.
+console-staff-no-results = No results. Try fewer words, or the whole number.
 console-staff-references = Payments with this reference
 console-staff-remittance = Remittance information
 console-staff-search-earlier-files = Search earlier files
@@ -247,7 +246,7 @@ console-staff-calculating = The totals are being calculated and will appear here
 console-staff-refreshing = These totals are { $seconds } seconds old. Updated totals are being calculated and will appear here shortly.
 console-staff-recent-disbursements = Recent disbursements
 console-staff-all-products = all products
-console-staff-no-loans = There are no loans yet.
+console-staff-no-loans = There are no loans yet. Disburse the first one on a customer's page.
 console-staff-principal-outstanding = Principal outstanding
 console-staff-open-loans = Open loans
 console-staff-borrowers = Borrowers
@@ -259,10 +258,7 @@ console-staff-ageing = Ageing
 console-staff-days-past-due-column = Days past due
 console-staff-classes = Classes and provisions
 console-staff-class = Class
-console-staff-vintages = Past due or written off, as a share of each month's disbursements
 console-staff-month = Disbursed in
-console-staff-late-30 = 30+ days past due
-console-staff-late-90 = 90+ days past due
 
 ## Trial balance.
 
@@ -457,3 +453,16 @@ console-staff-payee-names-differ = These payees are not the holders of the accou
 console-staff-payee-names-unchecked = The payees' names could not be compared with the account holders.
 console-staff-payee-names-partial = Only the names of the first { $payees_max } payees were compared with the account holders.
 console-staff-reversal = Reversal
+console-staff-invalid-percent = Invalid percentage: enter a number from 0 to 10,000, such as 7.2.
+console-staff-proposal-rejected = Proposal { $id } was approved, but the ledger rejected it. { $reason }
+console-staff-roles = Roles
+console-staff-role = Role
+console-staff-grant = Grant the role
+console-staff-revoke = Revoke the role
+console-staff-roles-help = Leave the currency and the limits empty for an unrestricted role. Granting a role again replaces all of its restrictions.
+console-staff-roles-changed = The user's roles are changed.
+console-staff-invalid-user = Invalid user: enter a name such as anna or service/payroll.
+console-staff-register-product = Register the product
+console-staff-register-product-help = A loan product's terms are a TOML file. One with the id of an existing product is its next version.
+console-staff-product-registered = The product is registered.
+console-staff-execute-due = Execute the standing instructions and files that are due

@@ -26,7 +26,6 @@ console-operators-unknown = 尚不清楚
 console-operators-transfers-hour = 最近一小时每秒转账笔数（UTC）
 console-operators-p99-hour = 最近一小时付款延迟 p99，毫秒（UTC）
 console-operators-local-ledger = 这是本机上的一本账：没有需要管理的节点。
-console-operators-files-open = 未完成的付款文件
 console-operators-node = 节点
 console-operators-state = 状态
 console-operators-up = 运行中

@@ -67,3 +67,4 @@ console-reports-voucher-reversed = 凭证的全部分录已冲正。
 console-reports-one-side = 每行只能填写借方或贷方金额之一。
 console-reports-no-lines = 请至少填写一借一贷。
 console-reports-unbalanced = 借方合计 { $debits } 与贷方合计 { $credits } 不相等。
+console-reports-not-set-up = 本行尚无营业日期。请管理员在首页完成初始设置。

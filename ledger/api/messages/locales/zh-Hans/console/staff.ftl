@@ -15,10 +15,9 @@ console-staff-calculator = 还款计划计算器
 ## Search.
 
 console-staff-search-help = 输入姓名的任意部分、证件号码或电话；或客户号、账号、贷款号或转账号、参考号、付款文件的报文编号；或付款人写的文字：姓名、IBAN、用途。
-console-staff-search-for = 搜索内容
 console-staff-results-for = 搜索：{ $text }
 console-staff-search-is-incomplete = 搜索结果不完整，以下分片不可用：{ $shards }
-console-staff-no-results = 没有找到。
+console-staff-no-results = 没有结果。请减少关键词，或输入完整号码。
 console-staff-references = 带此参考号的付款
 console-staff-remittance = 付款人附言
 console-staff-search-earlier-files = 继续查找更早的文件
@@ -247,7 +246,7 @@ console-staff-calculating = 正在汇总，稍后显示在这里。
 console-staff-refreshing = 这些数字是 { $seconds } 秒前的。正在汇总更新的数字，稍后显示在这里。
 console-staff-recent-disbursements = 近期放款
 console-staff-all-products = 全部产品
-console-staff-no-loans = 还没有贷款。
+console-staff-no-loans = 尚无贷款。请在客户页面发放第一笔贷款。
 console-staff-principal-outstanding = 未还本金
 console-staff-open-loans = 未结清贷款
 console-staff-borrowers = 借款人
@@ -259,10 +258,7 @@ console-staff-ageing = 账龄
 console-staff-days-past-due-column = 逾期天数
 console-staff-classes = 五级分类与拨备
 console-staff-class = 分类
-console-staff-vintages = 按放款月：放款额中逾期或核销的占比
 console-staff-month = 放款月份
-console-staff-late-30 = 逾期 30 天以上
-console-staff-late-90 = 逾期 90 天以上
 
 ## Trial balance.
 
@@ -457,3 +453,16 @@ console-staff-payee-names-differ = 以下收款人户名与收款账户的户名
 console-staff-payee-names-unchecked = 未能核对收款人户名。
 console-staff-payee-names-partial = 仅核对了前 { $payees_max } 位收款人的户名。
 console-staff-reversal = 冲正
+console-staff-invalid-percent = 百分比无效：请输入 0 至 10,000 之间的数字，例如 7.2。
+console-staff-proposal-rejected = 申请 { $id } 已获批准，但被账本拒绝。{ $reason }
+console-staff-roles = 角色
+console-staff-role = 角色
+console-staff-grant = 授予角色
+console-staff-revoke = 撤销角色
+console-staff-roles-help = 币种和限额留空表示不受限制。再次授予同一角色会替换其全部限制。
+console-staff-roles-changed = 已更改该用户的角色。
+console-staff-invalid-user = 用户无效：请输入 anna 或 service/payroll 这样的名称。
+console-staff-register-product = 登记产品
+console-staff-register-product-help = 贷款产品的条款是一个 TOML 文件。编号与现有产品相同的文件即为该产品的新版本。
+console-staff-product-registered = 产品已登记。
+console-staff-execute-due = 执行已到期的定期指令和付款文件
