@@ -28,11 +28,9 @@ use fen_node::files::NodeFiles;
 use fen_node::health::{HealthProbeState, HostResources};
 use fen_node::identity::DataDirectoryIdentity;
 use fen_node::log_archive::LogArchiver;
-use fen_node::payer_texts::{archive::sync_texts_with_archives, catch_up};
 use fen_node::router::ShardRouter;
 use fen_node::router::timing::RequestTiming;
 use fen_node::stale_disk::{self, DiskIdentityRecords};
-use fen_node::text_store::RemittanceTextStore;
 use fen_node::upgrade::{self, release_too_old_reason};
 use fen_node::{
     NodeContext, certificate_renewal, clock_monitor, customers, disk_space, failed_commands, last_hour,
@@ -123,7 +121,6 @@ impl Node {
             RequestTiming::new(config.raft_timing()),
         );
         let (disk, executor) = (&environment.disk, &environment.executor);
-        router.remittance_texts.get_or_init(|| RemittanceTextStore::new(disk.clone(), executor.clone()));
         let snapshot_inbox = SnapshotInbox::new(disk.clone(), Path::new("incoming"), executor.clone())?;
         let raft_groups = GroupRegistry::new(snapshot_inbox.clone(), Arc::new(router.clone()));
         // Shards take their timestamps from the clock that is compared with the peers' clocks.
@@ -311,7 +308,6 @@ impl ShardStarter {
             router.clone().maintain_relays().boxed(),
             clock_monitor::monitor_clock_skew(router.clone(), disk_reports).boxed(),
             log_notices::log_leader_and_peer_changes(router.clone()).boxed(),
-            catch_up::sync_remittance_texts(router.clone()).boxed(),
             disk_space::yield_leadership_when_disk_full(router.clone(), self.log_writer.disk_space().clone())
                 .boxed(),
             failed_commands::report_failed_commands(context.clone()).boxed(),
@@ -319,7 +315,6 @@ impl ShardStarter {
         ];
         if self.environment.client_listener_mode == ClientListenerMode::Network {
             loops.push(last_hour::run_activity_sampler(context.clone()).boxed());
-            loops.push(sync_texts_with_archives(context.clone()).boxed());
             loops.push(customers::maintain_keys(context.clone()).boxed());
             loops.push(fen_node::restorable::run(context.clone()).boxed());
         }

@@ -348,16 +348,13 @@ async fn requests_admitted_under_outdated_grants_must_be_retried() {
         approve(&wu, &proposals(&wu).await.pop().unwrap()).await.unwrap();
         let file = payment_files::encode_payment_file_command(&BatchOperation::Enter(Box::default()));
         let fence = wire::FenceSiteRequest { cluster: "c0ffee".to_owned(), site: "b".to_owned(), term: 1 };
-        let (chunk, query) = (wire::RemittanceTextChunk::default(), wire::RemittanceTextQuery::default());
         [
             Batches::order(gateway, tonic::Request::new(file)).await.unwrap_err().code(),
-            Batches::keep_texts(gateway, tonic::Request::new(chunk)).await.unwrap_err().code(),
-            Batches::erase_texts(gateway, tonic::Request::new(query)).await.unwrap_err().code(),
             Cluster::fence(gateway, tonic::Request::new(fence)).await.unwrap_err().code(),
         ]
     });
     let codes = gateway.run_as_principal(&parse_principal("li"), calls).await;
-    assert_eq!(codes, [tonic::Code::ResourceExhausted; 4]);
+    assert_eq!(codes, [tonic::Code::ResourceExhausted; 2]);
 
     // The gateway receives a revocation between its check and a read from the shard.
     let reads = Box::pin(async {

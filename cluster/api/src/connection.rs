@@ -3,12 +3,11 @@
 //! **Invariants.** The client retries with the same ids until it gets a response, so `exists` may mean that
 //! the first attempt succeeded. Queries for many ids are split into chunks that each fit into one response.
 
-use crate::texts::BlockingRemittanceTextClient;
 use crate::{Client, ClientError, export};
 use fen_book::{Account, AccountId, EVENTS_MAX, Reply, Transfer, TransferId};
 use fen_connection::{
-    Connection, ConnectionError, ExportResponse, PendingReply, Query, QueryResponse, RemittanceNodes,
-    RemoteReplyHandle, StoredProduct, TransferIdState,
+    Connection, ConnectionError, ExportResponse, PendingReply, Query, QueryResponse, RemoteReplyHandle,
+    StoredProduct, TransferIdState,
 };
 use fen_ledger::Body;
 use parking_lot::Mutex;
@@ -32,7 +31,7 @@ const SMALL_COMMAND_TRANSFERS_MAX: usize = 64;
 pub struct ClusterConnection {
     runtime: Handle,
     /// The async runtime, if this connection created it.
-    owned_runtime: Option<Arc<Runtime>>,
+    _owned_runtime: Option<Arc<Runtime>>,
     clients: Vec<Client>,
     next_client_index: AtomicUsize,
     /// The cached number of shards, at least one.
@@ -61,7 +60,7 @@ impl ClusterConnection {
             (0..connections.max(1)).map(|_| connect()).collect::<Result<_, _>>()?
         };
         let handle = runtime.handle().clone();
-        Ok(Self { owned_runtime: Some(Arc::new(runtime)), ..Self::from_parts(handle, clients) })
+        Ok(Self { _owned_runtime: Some(Arc::new(runtime)), ..Self::from_parts(handle, clients) })
     }
 
     /// Creates a connection from an existing client and runtime. Use the connection only on threads that may block.
@@ -78,7 +77,7 @@ impl ClusterConnection {
         let (next_client_index, cached_shard_count) = (AtomicUsize::new(0), Mutex::new(None));
         Self {
             runtime,
-            owned_runtime: None,
+            _owned_runtime: None,
             clients,
             next_client_index,
             cached_shard_count,
@@ -307,15 +306,6 @@ impl Connection for ClusterConnection {
         let current = self.fetch_shard_count();
         *cached = current.or(*cached);
         current.is_none_or(|shards| shards > 1)
-    }
-
-    fn remittance_nodes(&self) -> Option<Arc<dyn RemittanceNodes>> {
-        let client = self.client().clone();
-        Some(Arc::new(BlockingRemittanceTextClient {
-            runtime: self.runtime.clone(),
-            _owned_runtime: self.owned_runtime.clone(),
-            client,
-        }))
     }
 }
 

@@ -37,7 +37,6 @@ mod security;
 mod services;
 mod sites;
 pub mod statements;
-pub mod texts;
 mod tls_diagnosis;
 mod token;
 

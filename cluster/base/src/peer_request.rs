@@ -45,9 +45,6 @@ tagged_enum! {
         ListPaymentFiles(query: wire::PaymentFileQuery) = 5,
         /// Lists standing instructions; directory group only. The response is a [`wire::StandingInstructionList`].
         ListStandingInstructions(query: wire::StandingInstructionQuery) = 6,
-        /// Accesses payers' remittance texts. Addressed to the directory group, and served by the receiving node
-        /// whether or not it is the leader.
-        RemittanceTexts(request: RemittanceTextsRequest) = 7,
         /// Requests the directory leader's planned actions. The response is a [`wire::PendingClusterChanges`].
         GetReconcilerPlan = 8,
         /// Requests the balancer's plan from the directory's leader. The response is a [`wire::RebalancePlan`].
@@ -104,27 +101,6 @@ pub struct CrossShardBatch {
     #[prost(bool, tag = "2")]
     pub fails_fast: bool,
 }
-
-tagged_enum! {
-    /// A request about payers' remittance texts, which are stored on every node.
-    #[derive(Clone, PartialEq, Debug)]
-    pub enum RemittanceTextsRequest {
-        /// Stores a chunk. The response is empty.
-        Store(chunk: wire::RemittanceTextChunk) = 1,
-        /// Returns [`wire::RemittanceTextChunk`].
-        Read(query: wire::RemittanceTextQuery) = 2,
-        /// Returns [`wire::Ids`].
-        List(query: wire::RemittanceTextQuery) = 3,
-        /// Returns an empty response.
-        Erase(query: wire::RemittanceTextQuery) = 4,
-        /// Lists the file names of the texts that the node stores or has erased, one per line, starting after the
-        /// given name. The response is empty if the digest of all names matches. Used by a node that was offline.
-        ListFileNames(digest: Vec<u8>, after: String) = 5,
-    }
-}
-
-/// A SHA-256 digest.
-pub type Sha256Digest = [u8; 32];
 
 /// The caller on whose behalf a peer sends a request.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -272,23 +248,6 @@ mod tests {
             PeerRequest::Console(Bytes::from_static(b"{}")),
             PeerRequest::CustomerRecords(Bytes::from_static(b"abc")),
             PeerRequest::NodeFiles(Bytes::from_static(b"abc")),
-            PeerRequest::RemittanceTexts(RemittanceTextsRequest::Store(wire::RemittanceTextChunk {
-                size: 7,
-                ..Default::default()
-            })),
-            PeerRequest::RemittanceTexts(RemittanceTextsRequest::Read(wire::RemittanceTextQuery {
-                length: 7,
-                ..Default::default()
-            })),
-            PeerRequest::RemittanceTexts(RemittanceTextsRequest::List(wire::RemittanceTextQuery {
-                of_loans: true,
-                ..Default::default()
-            })),
-            PeerRequest::RemittanceTexts(RemittanceTextsRequest::Erase(wire::RemittanceTextQuery::default())),
-            PeerRequest::RemittanceTexts(RemittanceTextsRequest::ListFileNames(
-                vec![7; 32],
-                "0f.plain".to_owned(),
-            )),
             PeerRequest::Read(ShardQuery::LoansOf(ids.clone())),
             PeerRequest::BackupSnapshotStep(wire::BackupSnapshotRequest { picture: 7, r#move: 3, offset: 9 }),
             PeerRequest::ApplyPrimarySiteEntries(Bytes::from_static(b"abc")),

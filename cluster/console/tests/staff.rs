@@ -285,6 +285,7 @@ async fn payment_file_is_previewed_approved_and_reported() {
     let (ledger, dir) = (bank(), tempfile::tempdir().unwrap());
     std::fs::write(dir.path().join("rules.toml"), "[release]\nabove = \"50\"\n").unwrap();
     let host = EmbeddedHost::without_login(ledger.clone()).with_files_directory(dir.path());
+    let host = host.with_customer_file(Arc::new(CustomerStore::new(dir.path().join("customers"), 0)));
     let mut teller = Browser::new(routes(Arc::new(host), Arc::new(LoginStore::default())));
     let page = teller.open("/console/files").await;
     let preview =

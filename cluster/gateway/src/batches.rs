@@ -1,25 +1,21 @@
-//! The `Batches` gRPC service: the payment file registry, which the cluster directory stores, and the payers'
-//! texts from those files, which are stored on every node.
+//! The `Batches` gRPC service: the payment file registry, which the cluster directory stores.
 
 use super::grpc_service::{RpcReply, accept};
 use super::reading_scope::ReadingScope;
 use super::scatter::decode_parts;
-use super::{CallContext, Gateway, current_principal, malformed_response, to_grpc_status};
+use super::{CallContext, Gateway, current_principal, malformed_response};
 use fen_access::Operation;
 use fen_api::payment_files::REGISTRY_ENTRIES_PER_PAGE_MAX;
-use fen_api::texts::UNREACHABLE_NODES_METADATA_KEY;
 use fen_api::wire::batches_server::Batches;
 use fen_api::{ErrorCause, payment_files, records, wire};
 use fen_base::error::ServeError;
-use fen_base::peer_request::{PeerRequest, RemittanceTextsRequest, ShardQuery};
+use fen_base::peer_request::{PeerRequest, ShardQuery};
 use fen_book::payment_files::{BatchOperation, BatchReply};
 use fen_book::{Amount, BusinessDate, LedgerCode};
-use fen_net::NodeId;
 use fen_node::access::record_rejection;
 use fen_shard::command_subjects::{is_standing_instruction_file, needs_approval, payment_file_operation};
 use fen_shard::new_ids::IdKind;
-use tonic::metadata::MetadataValue;
-use tonic::{Request, Response};
+use tonic::Request;
 
 /// Describes a resource that no role limited to some ledgers may access.
 const STANDING_INSTRUCTIONS_LABEL: &str = "a day's standing instructions, which span all ledgers";
@@ -61,16 +57,6 @@ impl FileVisibility {
     }
 }
 
-/// Builds the response to a query for texts, naming the nodes that did not respond to it.
-fn with_unreachable_nodes<T>(result: Result<(T, Vec<NodeId>), ServeError>) -> RpcReply<T> {
-    let (message, nodes) = result.map_err(to_grpc_status)?;
-    let mut response = Response::new(message);
-    for node in nodes {
-        response.metadata_mut().append(UNREACHABLE_NODES_METADATA_KEY, MetadataValue::from(node.0));
-    }
-    Ok(response)
-}
-
 /// Returns the number of registry entries on a page. Zero requests the maximum.
 fn page_size(requested: u32) -> usize {
     let limit = if requested == 0 { u32::MAX } else { requested };
@@ -104,41 +90,6 @@ impl Batches for Gateway {
         let (query, call) = accept(request);
         call.respond(self.read_loan_event_amounts(query, &call).await)
     }
-
-    async fn keep_texts(
-        &self,
-        request: Request<wire::RemittanceTextChunk>,
-    ) -> RpcReply<wire::RemittanceTextWriteResult> {
-        let (chunk, call) = accept(request);
-        let (key, change) = (chunk.key, RemittanceTextsRequest::Store(chunk));
-        call.respond(self.change_texts(Operation::KeepTexts, key, change, &call).await)
-    }
-
-    async fn erase_texts(
-        &self,
-        request: Request<wire::RemittanceTextQuery>,
-    ) -> RpcReply<wire::RemittanceTextWriteResult> {
-        let (query, call) = accept(request);
-        let change = RemittanceTextsRequest::Erase(query);
-        call.respond(self.change_texts(Operation::EraseTexts, query.key, change, &call).await)
-    }
-
-    async fn read_texts(
-        &self,
-        request: Request<wire::RemittanceTextQuery>,
-    ) -> RpcReply<wire::RemittanceTextChunk> {
-        let (query, call) = accept(request);
-        Self::set_audit_subject(|| format!("texts of payment file {:x}", records::u128_from_wire(query.key)));
-        if !self.is_file_visible(query.key, &call).await.map_err(to_grpc_status)? {
-            return Ok(Response::new(wire::RemittanceTextChunk::default()));
-        }
-        with_unreachable_nodes(self.router().read_texts_chunk(query, call.deadline).await)
-    }
-
-    async fn list_texts(&self, request: Request<wire::RemittanceTextQuery>) -> RpcReply<wire::Ids> {
-        let (query, call) = accept(request);
-        with_unreachable_nodes(self.list_visible_text_keys(query, &call).await)
-    }
 }
 
 impl Gateway {
@@ -164,36 +115,6 @@ impl Gateway {
         Ok(payment_files::encode_payment_file_reply(
             &BatchReply::decode(&response).ok_or_else(malformed_response)?,
         ))
-    }
-
-    /// Stores or erases the texts of the file with this key, on all nodes.
-    async fn change_texts(
-        &self,
-        operation: Operation,
-        key: Option<wire::Uint128>,
-        change: RemittanceTextsRequest,
-        call: &CallContext,
-    ) -> Result<wire::RemittanceTextWriteResult, ServeError> {
-        self.check_grants_unchanged(call).await?;
-        self.check_file_scope(operation, key, call).await?;
-        Ok(self.router().apply_texts_on_all_nodes(&change, call.deadline).await)
-    }
-
-    /// Returns the keys of the files with texts that the caller may see, and the nodes that did not respond.
-    async fn list_visible_text_keys(
-        &self,
-        query: wire::RemittanceTextQuery,
-        call: &CallContext,
-    ) -> Result<(wire::Ids, Vec<NodeId>), ServeError> {
-        Self::set_audit_subject(|| "which payment files have texts".to_owned());
-        let (found, unreachable) = self.router().list_cluster_text_keys(query, call.deadline).await;
-        let mut visible = wire::Ids::default();
-        for key in found.ids {
-            if self.is_file_visible(Some(key), call).await? {
-                visible.ids.push(key);
-            }
-        }
-        Ok((visible, unreachable))
     }
 
     /// Requires approval for a file above the submitter's limit, even if the client did not request approval. A
@@ -272,7 +193,7 @@ impl Gateway {
     ///
     /// Limits: the registry does not know files that are about to be submitted, or the texts of standing
     /// instructions. Any caller with the role may change those.
-    async fn check_file_scope(
+    pub(crate) async fn check_file_scope(
         &self,
         operation: Operation,
         key: Option<wire::Uint128>,
@@ -305,7 +226,7 @@ impl Gateway {
 
     /// Returns whether the caller may see a payment file, based on its currency. Data outside the registry,
     /// such as the texts of a standing instruction, is only visible to unscoped callers.
-    async fn is_file_visible(
+    pub(crate) async fn is_file_visible(
         &self,
         key: Option<wire::Uint128>,
         call: &CallContext,

@@ -84,7 +84,6 @@ fn classify_grpc(call: &str) -> CallAccess {
         | "Ledger/GetAccountTransfers"
         | "Ledger/QueryTransfers"
         | "Ledger/GetStatement" => Op::ReadTransfers,
-        "Batches/ReadTexts" | "Batches/ListTexts" => Op::ReadTexts,
         "Ledger/LookupLoans" | "Ledger/LoansOf" | "Ledger/GetLoanStatement" | "Batches/Moved" => {
             Op::ReadLoans
         }
@@ -98,8 +97,6 @@ fn classify_grpc(call: &str) -> CallAccess {
         "History/Export" => Op::Export,
         "History/GetHeads" | "History/ProveConsistency" => Op::ReadHeads,
         "History/ProveInclusion" => Op::Prove,
-        "Batches/KeepTexts" => Op::KeepTexts,
-        "Batches/EraseTexts" => Op::EraseTexts,
         "Cluster/Status" | "Cluster/Health" | "Cluster/GetPlan" | "Cluster/GetRebalancePlan" | "Cluster/Releases" => Op::ReadStatus,
         "Cluster/Init" => Op::Found,
         "Cluster/TransferLeader" => Op::TransferLeader,

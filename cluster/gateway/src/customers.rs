@@ -4,6 +4,7 @@
 //! only customers with an account in them, so opening such an account for any other customer needs approval.
 
 mod descriptions;
+mod file_texts;
 
 use super::all_shards::describe_ids;
 use super::reading_scope::ReadingScope;
@@ -14,7 +15,9 @@ use fen_api::wire;
 use fen_base::error::ServeError;
 use fen_base::peer_request::ShardQuery;
 use fen_book::{Account, AccountOpening};
-use fen_customers::{ClusterCustomerRequest, CustomerMatches, CustomerReply, CustomerRequest, ErasureGuard};
+use fen_customers::{
+    ClusterCustomerRequest, CustomerMatches, CustomerReply, CustomerRequest, ErasureGuard, TextRequest,
+};
 use fen_ledger::lookup::customer_of;
 use fen_node::directory::command_content::CommandContent;
 use fen_raft::GroupId;
@@ -52,12 +55,18 @@ fn describe_request_subject(request: &CustomerRequest) -> String {
         CustomerRequest::Change(changes) => {
             describe_customers(&changes.iter().map(|(customer, _)| *customer).collect::<Vec<_>>())
         }
-        CustomerRequest::Read(customer) | CustomerRequest::Erase(customer) => {
+        CustomerRequest::Read(customer)
+        | CustomerRequest::Erase(customer)
+        | CustomerRequest::Texts(TextRequest::EraseMentions { customer, .. }) => {
             describe_customers(&[*customer])
         }
         CustomerRequest::ReadPaymentPurposes(_) => "what payments are for".to_owned(),
         CustomerRequest::SetPaymentPurpose { payer, .. } => {
             format!("what a payment of customer {payer} is for")
+        }
+        CustomerRequest::Texts(request) => {
+            let file = file_texts::files(request).first().map_or(0, |file| file.key());
+            format!("texts of payment file {file:x}")
         }
         // The search text is a personal name, so omit it.
         CustomerRequest::Find { .. } => "customers by name".to_owned(),
@@ -110,9 +119,15 @@ impl Gateway {
                 CustomerRequest::Erase(_) => Operation::EraseCustomer,
                 CustomerRequest::ReadPaymentPurposes(_) => Operation::ReadTexts,
                 CustomerRequest::SetPaymentPurpose { .. } => Operation::KeepTexts,
+                CustomerRequest::Texts(request) => file_texts::operation(request),
             };
             self.authorize_current_caller(operation)?;
             Self::set_audit_subject(|| describe_request_subject(&request));
+            if operation != Operation::EraseCustomer
+                && let CustomerRequest::Texts(request) = request
+            {
+                return Box::pin(self.execute_file_text_request(request, call)).await;
+            }
             if request.is_update() {
                 return self.change_customers(operation, request, guard, call).await;
             }
@@ -187,10 +202,13 @@ impl Gateway {
     ) -> Result<CustomerReply, ServeError> {
         let customer_ids: Vec<u64> = match &request {
             CustomerRequest::Change(changes) => changes.iter().map(|(customer, _)| *customer).collect(),
-            CustomerRequest::Erase(customer) | CustomerRequest::SetPaymentPurpose { payer: customer, .. } => {
+            CustomerRequest::Erase(customer)
+            | CustomerRequest::Texts(TextRequest::EraseMentions { customer, .. })
+            | CustomerRequest::SetPaymentPurpose { payer: customer, .. } => {
                 vec![*customer]
             }
             CustomerRequest::Names(_)
+            | CustomerRequest::Texts(_)
             | CustomerRequest::ReadPaymentPurposes(_)
             | CustomerRequest::Find { .. }
             | CustomerRequest::Read(_) => Vec::new(),

@@ -14,6 +14,8 @@
 //! | `routing`, `protocol` | sends a client's request to the shards that it concerns |
 //! | `queries`, `name_search`, `changes` | serve those requests on a shard's leader |
 //! | `descriptions` | encrypts the texts that are logged with their transfers |
+//! | `payee_keys` | encrypts a description that names its payee under the payee's key too |
+//! | `texts` | stores and reads the texts of payment files, and erases single texts |
 //! | `key_ring`, `key_exchange` | this node's keys; storing and fetching keys on other nodes |
 //! | `key_sync` | makes this node's keys match its replicas' records |
 //! | `key_archive` | the copy of the live keys from which a standby or a restored cluster obtains them |
@@ -35,17 +37,21 @@ mod key_exchange;
 mod key_ring;
 mod key_sync;
 mod name_search;
+mod payee_keys;
 mod protocol;
 mod queries;
 mod routing;
+mod texts;
 
 use super::NodeContext;
+use super::directory::Directory;
 use super::router::ShardRouter;
 use bytes::Bytes;
 use fen_api::ErrorCause;
 use fen_base::config::Config;
 use fen_base::environment::{ClientListenerMode, NodeEnvironment};
 use fen_base::error::{ErrorDetail, ServeError};
+use fen_book::home::Slot;
 use fen_raft::GroupId;
 use fen_shard::books::CustomerRecordsView;
 use fen_store::disk::Disk;
@@ -67,6 +73,8 @@ use tokio::time::Instant;
 const CUSTOMER_KEYS_DIR: &str = "customer-keys";
 /// The directory of the local customer file, within a node's data directory.
 const LOCAL_FILE_DIR: &str = "customers";
+/// The directory beside it in which releases up to 0.4.0 kept the texts of payment files.
+pub(crate) const RELEASED_TEXTS_DIR: &str = "texts";
 /// The maximum number of concurrent reads of the archive that this cluster continues. A hung archive blocks a thread
 /// for each.
 const SOURCE_ARCHIVE_READS_MAX: usize = 8;
@@ -149,6 +157,12 @@ impl NodeCustomerRecordState {
         })
         .await
     }
+}
+
+fn require_shard_of_slot(directory: &Directory, slot: Slot) -> Result<GroupId, ServeError> {
+    directory
+        .shard_of_slot(slot)
+        .ok_or_else(|| ServeError::unavailable(ErrorCause::NotBootstrapped, "the cluster has no shards yet"))
 }
 
 /// Runs a job that accesses customer files on a blocking thread.

@@ -1,7 +1,6 @@
-//! Serves the files that a node keeps outside the logs to a backup: the texts of payment files and the audit trail.
+//! Serves a node's audit trails, which are outside the logs, to a backup.
 //!
 //! ```text
-//! texts/<name>                       see `payer_texts.rs`
 //! audit/<name>                       this node's audit trail
 //! audit/<cluster>-<node>/<name>      the trail of a node of the cluster that this one was restored from
 //! ```
@@ -11,7 +10,6 @@ use super::NodeContext;
 use super::access::AUDIT_DIRECTORY;
 use super::log_archive::list_directory;
 use super::router::ShardRouter;
-use crate::text_store::{REMITTANCE_TEXTS_DIR, is_stored_name};
 use bytes::Bytes;
 use fen_access::audit::{self, AuditEntry, AuditQuery};
 use fen_api::ErrorCause;
@@ -60,7 +58,6 @@ pub(crate) fn is_backed_up_path(path: &str) -> bool {
         Path::new(name).extension().is_some_and(|extension| extension == "jsonl" || extension == "idx")
     };
     match path.split('/').collect::<Vec<_>>()[..] {
-        [REMITTANCE_TEXTS_DIR, name] => is_stored_name(name),
         [AUDIT_DIRECTORY, name] => is_audit_file(name),
         [AUDIT_DIRECTORY, trail, name] => is_restored_trail(trail) && is_audit_file(name),
         _ => false,
@@ -109,7 +106,7 @@ impl NodeFiles {
     }
 
     fn list_after(&self, after: &str) -> io::Result<Vec<(String, u64)>> {
-        let mut directories = vec![REMITTANCE_TEXTS_DIR.to_owned(), AUDIT_DIRECTORY.to_owned()];
+        let mut directories = vec![AUDIT_DIRECTORY.to_owned()];
         let mut paths = BTreeSet::new();
         while let Some(directory) = directories.pop() {
             for name in list_directory(&*self.disk, Path::new(&directory)).map_err(io::Error::other)? {
@@ -182,14 +179,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_texts_and_audit_trails_can_be_read() {
-        for path in
-            ["texts/0a.plain", "texts/0a.erased-1-2", "audit/audit-1.jsonl", "audit/feed-1/audit-1.idx"]
-        {
+    fn only_audit_trails_can_be_read() {
+        for path in ["audit/audit-1.jsonl", "audit/feed-1/audit-1.idx"] {
             assert!(is_backed_up_path(path), "{path}");
         }
-        for path in
-            ["customer-keys/keys", "texts/0a.coming", "texts/..", "audit/../a.jsonl", "/audit/a.jsonl"]
+        for path in ["customer-keys/keys", "texts/0a.plain", "texts/..", "audit/../a.jsonl", "/audit/a.jsonl"]
         {
             assert!(!is_backed_up_path(path), "{path}");
         }

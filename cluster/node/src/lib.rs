@@ -11,7 +11,6 @@
 //! | [`backup`], `log_archive` | backup and restore; continuous archiving of all logs |
 //! | `restorable`, `rolling_scrub` | checks the last backup and the log archive, and fills the archive's gaps |
 //! | `standby` | replicates another site's log archive, performs failover, and fences the old primary |
-//! | `payer_texts` | remittance text from payment files, stored on every node until it is erased |
 //! | `customers` | customer records: their keys, and the requests to their shards |
 //! | `consoles` | console logins and audit streams, shared between nodes |
 //! | `last_hour`, `payment_latency` | records the last hour's metrics for the console |
@@ -19,7 +18,7 @@
 //! | `readiness` | decides whether this node should receive traffic |
 //! | `disk_space`, `disk_monitor`, `disk_reports` | transfers leadership away while the disk is full; measures the disk's usage; reports the disk's condition and failed replicas to the balancer |
 //! | `identity`, `stale_disk` | identifies the data directory and the current start; rejects a node that runs on a stale copy of its disk |
-//! | `files` | serves the texts of payment files and the audit trail to a backup |
+//! | `files` | serves the audit trail to a backup |
 //! | `failed_commands` | reports to the directory the commands on which this node's replicas fail |
 //! | `upgrade` | takes data of an earlier release to the rules of this one, and activates later versions |
 //! | `member_check`, `access` | preconditions for changing replicas and grants |
@@ -49,7 +48,6 @@ pub mod log_notices;
 pub mod member_check;
 mod memory;
 pub mod page_scrubber;
-pub mod payer_texts;
 pub mod payment_latency;
 mod plan;
 pub mod poll_interval;
@@ -62,7 +60,6 @@ pub mod router;
 mod site_state;
 pub mod stale_disk;
 pub mod standby;
-pub mod text_store;
 pub mod upgrade;
 pub mod wait_log;
 pub mod write_ahead_log;

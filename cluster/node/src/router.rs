@@ -25,7 +25,6 @@ use super::last_hour::RecentActivity;
 use super::plan::ReconcilerPlan;
 use crate::directory::{Directory, DirectoryMachine};
 use crate::site_state::SiteFailoverState;
-use crate::text_store::RemittanceTextStore;
 use backoff::RetryBackoff;
 use bytes::{BufMut, Bytes, BytesMut};
 use fen_api::ErrorCause;
@@ -45,7 +44,7 @@ use futures_util::future::BoxFuture;
 use parking_lot::{Mutex, RwLock};
 use peers::late_commands::{delay_setting_after_pause, needs_ordering_token};
 use std::collections::{BTreeSet, HashMap};
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 use std::time::Duration;
 use timing::RequestTiming;
 use tokio::sync::watch;
@@ -91,8 +90,6 @@ pub struct RouterState {
     last_caught_up_at: Arc<Mutex<HashMap<GroupId, Instant>>>,
     /// This node's record of the last hour.
     recent_activity: Arc<RecentActivity>,
-    /// The payers' remittance texts stored on this node. Set once the node has started.
-    pub remittance_texts: Arc<OnceLock<RemittanceTextStore>>,
     /// The commands on which this node's shard replicas fail.
     failed_commands: FailureRegistry,
     /// This node's two-site state: the fence, replication errors and the standbys' progress.
@@ -145,7 +142,6 @@ impl ShardRouter {
             peer_clock_monitor: PeerClockMonitor::new(clock),
             last_caught_up_at: Arc::default(),
             recent_activity: Arc::default(),
-            remittance_texts: Arc::default(),
             failed_commands: FailureRegistry::default(),
             site_failover_state: Arc::default(),
             recent_shard_outages: gather::RecentShardOutages::default(),

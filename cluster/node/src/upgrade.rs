@@ -11,6 +11,7 @@
 //! ActivateShards   the reconciler    each shard, then the directory; transfers between shards resume after it
 //! ConvertData      `ids`             each shard: forwarding records, then a mark
 //!                  `customer_file`   each shard: customer records; a node then destroys its file
+//!                  `text_files`      each shard: the texts of payment files; a node then deletes its copies
 //!                  this module       the directory: the upgrade is complete
 //! ```
 //! **Invariants.** The next step follows from the directory alone, and every step is idempotent, so any node can be killed
@@ -31,6 +32,7 @@
 mod activation;
 mod customer_file;
 mod ids;
+mod text_files;
 
 pub use activation::release_too_old_reason;
 
@@ -61,7 +63,7 @@ pub(crate) enum UpgradeStep {
     FinishSplit,
     #[display("activating the behaviour version on every shard")]
     ActivateShards,
-    #[display("recording the ids of loans and importing the nodes' customer files")]
+    #[display("recording the ids of loans and importing the nodes' customer files and texts")]
     ConvertData,
 }
 

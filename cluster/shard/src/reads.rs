@@ -101,7 +101,6 @@ impl Proposer {
             | PeerRequest::RebalancePlan
             | PeerRequest::GetSupportedVersions
             | PeerRequest::GetNodeReport
-            | PeerRequest::RemittanceTexts(_)
             | PeerRequest::Console(_)
             | PeerRequest::CustomerRecords(_)
             | PeerRequest::NodeFiles(_)

@@ -17,6 +17,7 @@ mod statement;
 mod submit;
 mod text_erasure;
 
+pub(crate) use location::store_staged_texts;
 pub(crate) use location::{CUSTOMER_FILE_DIR, LedgerWithPaymentFiles, PaymentFilesLocation};
 pub(crate) use text_erasure::TextErasure;
 
@@ -266,13 +267,9 @@ fn show_progress(bar: &ProgressBar, step: FileProgressEvent<'_>) {
             bar.set_position(progress.position);
             bar.set_message(output::format_amount_paid(file, progress));
         }
-        FileProgressEvent::NotReplicated(missing) => bar.suspend(|| {
-            let error = Failure::unreachable(translate!(
-                "cli-batch-payer-names-and-remittance-information-were-not",
-                missing
-            ));
-            eprintln!("fen: {}", error.with_help(text!("cli-batch-node-that-was-down-fetches-them")));
-        }),
+        FileProgressEvent::TextsNotStored(reason) => {
+            bar.suspend(|| eprintln!("fen: {}", translate!("cli-batch-texts-were-not-stored", reason)));
+        }
     }
 }
 

@@ -6,7 +6,6 @@
 use crate::argument_error::ArgumentError;
 use crate::batch::write_atomically;
 use crate::books::LedgerArguments;
-use crate::customer;
 use crate::exit::{Exit, Failure, file_failure, print_result};
 use crate::i18n;
 use crate::ids::{parse_day, parse_id_or_iban, parse_month, parse_typed_id};
@@ -205,7 +204,7 @@ impl DocumentContext {
         let bank = options.books.open_with_payment_files(options.files.clone())?;
         let settings = DocumentSettings::read_from_dir(bank.directory())?;
         Ok(Self {
-            customers: customer::open_customer_file(&options.books)?,
+            customers: bank.customers.clone(),
             language: options.language.unwrap_or_else(|| settings.default_language()),
             fonts: Fonts::new(&settings),
             folder: bank.directory().to_owned(),

@@ -4,13 +4,13 @@
 //! Tested by `ops/fen/tests/statement.rs`.
 
 use crate::books::LedgerArguments;
-use crate::customer::open_customer_file;
 use crate::exit::{Exit, Failure, print_stdout, print_text};
 use crate::i18n;
 use crate::ids::{parse_day, parse_id_or_iban, parse_typed_id};
 use crate::print::{self, Table};
 use clap::{Args, ValueEnum};
-use fen_connection::Connection;
+use fen_connection::{Connection, ConnectionError, ErrorCode};
+use fen_customers::CustomerFile;
 use fen_json::report;
 use fen_json::report::format_business_date;
 use fen_ledger::loan_postings::{loan_statement_date, loan_statement_entry};
@@ -20,8 +20,7 @@ use fen_ledger::{
 };
 use fen_terms::Day;
 use fen_workflows::calendar;
-use fen_workflows::description::displayed_descriptions;
-use fen_workflows::files::{payment_narrative, to_narrative};
+use fen_workflows::files::{RemittanceStore, payment_narrative, to_narrative};
 use fen_workflows::formatting::{is_first_posting_of_loan_event, is_user_visible_id};
 use fen_workflows::loan::LoanComponent;
 
@@ -87,7 +86,8 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     }
     let account_id = AccountId::new(arguments.account.unwrap_or_default());
     let mut request = StatementQuery { account_id, period, direction, after: None, limit: arguments.limit };
-    let (connection, mut remittances) = arguments.books.open_with_remittance_store()?;
+    let bank = arguments.books.open_with_texts()?;
+    let connection = &bank.ledger;
     // Until the ledger has a business date, dates follow the local calendar.
     let is_by_calendar = connection.day_end_status()?.business_date.is_none();
     if is_by_calendar && let Period::Booked { first, last } | Period::Valued { first, last } = period {
@@ -113,16 +113,29 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         report::StatementResponse::new(&statement, next, &requester_names).to_json() + "\n"
     } else {
         let more = next.map(|next| translate_paragraph!("cli-statement-more-after-next", next));
-        let transfers: Vec<Transfer> = statement.lines.iter().map(|line| line.transfer).collect();
-        let descriptions = displayed_descriptions(Some(&*open_customer_file(&arguments.books)?), &transfers);
-        let narratives = statement.lines.iter().zip(descriptions).map(|(line, description)| {
-            let is_credit = line.transfer.credit_account_id == account_id;
-            payment_narrative(remittances.remittance_for_statement_line(line), is_credit)
-                .or_else(|| to_narrative(&description?))
-        });
+        let narratives = narratives(&*bank.customers, &statement).into_iter();
         format_statement(&statement, &requester_names, direction, narratives) + &more.unwrap_or_default()
     })?;
     Ok(if statement.faults.is_empty() { Exit::Success } else { Exit::Rejected })
+}
+
+/// Returns what each line is for. A statement without some of these texts is still correct, so a failure only warns.
+fn narratives(customers: &dyn CustomerFile, statement: &Statement) -> Vec<Option<String>> {
+    let transfers: Vec<Transfer> = statement.lines.iter().map(|line| line.transfer).collect();
+    let (descriptions, mut texts) =
+        (customers.lookup_displayed_descriptions(&transfers), RemittanceStore::new(Some(customers)));
+    let narratives = statement.lines.iter().enumerate().map(|(index, line)| {
+        let is_credit = line.transfer.credit_account_id == statement.account.id;
+        payment_narrative(texts.remittance_for_statement_line(line), is_credit)
+            .or_else(|| to_narrative(descriptions.as_ref().ok()?[index].as_ref()?))
+    });
+    let narratives = narratives.collect();
+    match descriptions.and_then(|_| texts.check()) {
+        Err(ConnectionError::Rejected(rejected)) if rejected.code == ErrorCode::PermissionDenied => {}
+        Err(reason) => eprintln!("fen: {}", translate!("cli-statement-texts-are-missing", reason)),
+        Ok(()) => {}
+    }
+    narratives
 }
 
 impl Arguments {

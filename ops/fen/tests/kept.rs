@@ -23,6 +23,8 @@ mod recorded;
 mod responses;
 #[path = "kept/standby.rs"]
 mod standby;
+#[path = "kept/texts.rs"]
+mod texts;
 #[path = "kept/totals.rs"]
 mod totals;
 #[path = "kept/unclean.rs"]
@@ -189,6 +191,7 @@ fn released_cluster_starts_and_responds_unchanged() {
         let directory = unpack_fixture_to_temp_dir(&release, "cluster");
         let _cluster = DevClusterProcess::start(directory.path(), PORT);
         let endpoint = format!("127.0.0.1:{PORT}");
+        texts::check_nodes(&release, directory.path(), &endpoint);
         replay_queries(&release, "cluster", directory.path(), &["--endpoint", &endpoint], Some("files"));
         // Release 0.1.0 had no general ledger.
         if !release.ends_with("0.1.0") {
@@ -235,5 +238,6 @@ fn released_backup_restores_and_responds_unchanged() {
             .unwrap();
         assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
         replay_queries(&release, "cluster", nodes.directory(), &["--endpoint", &endpoints], None);
+        texts::check_restored_cluster(&release, nodes.directory(), &endpoints);
     }
 }

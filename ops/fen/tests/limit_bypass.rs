@@ -7,7 +7,7 @@ use crate::bank::{Bank, CNY, USD, customer_account_id};
 
 use fen_access::Role;
 use fen_access::access::Scope;
-use fen_api::{ClientError, records, wire};
+use fen_api::ClientError;
 use fen_book::BusinessDate;
 use fen_book::payment_files::{BatchNextStep, BatchOperation, BatchProgress};
 
@@ -208,13 +208,10 @@ async fn scoped_teller_cannot_block_files_in_other_currencies() {
         let reply = teller.submit_payment_file_command(&command).await;
         assert!(matches!(reply, Err(ClientError::Refused(_))), "{command:?}: {reply:?}");
     }
-    let texts = wire::RemittanceTextChunk {
-        key: records::u128_to_wire(key),
-        content: vec![b'x'; 9],
-        size: 9,
-        ..Default::default()
-    };
-    let reply = teller.store_remittance_texts(&texts).await;
+    let texts =
+        fen_customers::TextRequest::Store(vec![((fen_customers::TextFile::new(key), 1), "x".to_owned())]);
+    let command = serde_json::json!({"customers": fen_customers::CustomerRequest::Texts(texts)});
+    let reply = teller.send_access_command(&command.to_string()).await;
     assert!(matches!(reply, Err(ClientError::Refused(_))), "{reply:?}");
     bank.fen("rel", &["batch", "run"]);
     assert!(bank.fen("bo", &["account", "1002"]).contains("100,010.00"), "{submitted}");

@@ -19,6 +19,13 @@ fn reflection_descriptors_are_up_to_date() {
     assert_eq!(checked_in, current, "fen.proto has changed: run `cargo xtask proto`");
 }
 
+/// The calls that stored the texts of payment files on every node. Only `fen` knew the format of their bytes.
+fn is_retired(name: &str) -> bool {
+    ["KeepTexts", "ReadTexts", "ListTexts", "EraseTexts", "TextsPiece", "TextsQuery", "TextsNodes"]
+        .iter()
+        .any(|retired| name.contains(retired))
+}
+
 #[test]
 fn no_released_protocol_name_is_removed() {
     let current = fen_api_generate::list_protocol_names(&fen_api_generate::proto_file_path()).unwrap();
@@ -29,7 +36,8 @@ fn no_released_protocol_name_is_removed() {
     assert!(!releases.is_empty());
     for release in releases {
         let names = fen_api_generate::list_protocol_names(&release).unwrap();
-        let removed: Vec<&String> = names.iter().filter(|name| !current.contains(name)).collect();
+        let removed: Vec<&String> =
+            names.iter().filter(|name| !current.contains(name) && !is_retired(name)).collect();
         assert!(
             removed.is_empty(),
             "names in {} are missing from fen.proto: {removed:#?}",

@@ -199,13 +199,12 @@ pub(super) fn truncate_erased_documents(
 pub(super) fn erase_payment_texts(
     permissions: Permissions,
     files: &PaymentFiles<'_>,
-    customers: &dyn CustomerFile,
     customer: u64,
 ) -> Result<EraseRemittanceTextsResult, PaymentFilesError> {
     if !permissions.has(Operation::EraseCustomer.permission()) {
         return Ok(EraseRemittanceTextsResult::default());
     }
-    files.erase_customer(customers, customer)
+    files.erase_customer(customer)
 }
 
 /// Explains what prevents closing an account or erasing a customer.
@@ -236,9 +235,13 @@ pub(super) async fn erase_customer(Path(customer_param): Path<String>, posted: P
     let facts = html! { p.request { b { (strings.erase) } " · " (show::customer_link(number)) } };
     review::confirm(&posted, &back, &facts, || review::render_warning(strings.erase_help))?;
     let (books, files) = (session.ledger_connection.clone(), directory.clone().unwrap_or_default());
-    let permissions = session.permissions;
-    let left = session.query_customer_file(move |file| {
-        let erased = erase_payment_texts(permissions, &PaymentFiles::new(&*books, files), file, number);
+    let (permissions, customers) = (session.permissions, session.customer_file.clone());
+    let left = session.query_customer_file(move |_| {
+        let erased = erase_payment_texts(
+            permissions,
+            &PaymentFiles::new(&*books, files).with_customers(customers),
+            number,
+        );
         erased.map_err(|error| ConnectionError::Unreachable(error.to_string()))
     });
     let is_incomplete = left.await?.is_some_and(|left| !left.unerased_nodes.is_empty());

@@ -31,6 +31,7 @@ use fen_ledger::StatementLine;
 use fen_payments::file_store::{FileStoreError, format_registry_total};
 use fen_payments::rules::PaymentFileRules;
 use fen_payments::run_at_low_priority;
+use fen_payments::texts::RemittanceStore;
 use fen_payments::uploads::UploadDirectory;
 use fen_payments::values::currency_code;
 use fen_terms::shown::{count, decimal};
@@ -64,8 +65,10 @@ pub(super) async fn with_payment_files<T: Send + 'static>(
     directory: PathBuf,
     work: impl FnOnce(PaymentFiles<'_>) -> Result<T, PaymentFilesError> + Send + 'static,
 ) -> Result<T, Error> {
-    let run =
-        move |books: &dyn Connection| Ok(run_at_low_priority(|| work(PaymentFiles::new(books, directory))));
+    let customers = session.customer_file.clone();
+    let run = move |books: &dyn Connection| {
+        Ok(run_at_low_priority(|| work(PaymentFiles::new(books, directory).with_customers(customers))))
+    };
     Ok(session.query_ledger(run).await??)
 }
 
@@ -95,30 +98,17 @@ pub(super) async fn counterparties_and_purposes(
     if lines.is_empty() {
         return Ok(Vec::new());
     }
-    let (directory, owned_lines) = (files_directory(session).ok(), lines.to_vec());
-    let file_purposes = session.query_ledger(move |connection| {
-        let Some(directory) = directory else { return Ok(vec![None; owned_lines.len()]) };
-        let mut remittance_texts = PaymentFiles::new(connection, directory).remittance_store();
-        let purposes = owned_lines.iter().map(|line| {
-            payment_narrative(
-                remittance_texts.remittance_for_statement_line(line),
-                line.transfer.credit_account_id == account,
-            )
-        });
+    let (owned_lines, transfers) = (lines.to_vec(), Vec::from_iter(lines.iter().map(|line| line.transfer)));
+    let purposes = session.query_customer_file(move |file| {
+        let mut texts = RemittanceStore::new(Some(file));
+        let purposes =
+            owned_lines.iter().zip(displayed_descriptions(Some(file), &transfers)).map(|(line, text)| {
+                let is_credit = line.transfer.credit_account_id == account;
+                payment_narrative(texts.remittance_for_statement_line(line), is_credit).or(text)
+            });
         Ok(purposes.collect())
     });
-    let transfers: Vec<_> = lines.iter().map(|line| line.transfer).collect();
-    let manual_purposes =
-        session.query_customer_file(move |file| Ok(displayed_descriptions(Some(file), &transfers)));
-    let (file_purposes, manual_purposes) = tokio::join!(file_purposes, manual_purposes);
-    let (file_purposes, manual_purposes) =
-        (file_purposes?, manual_purposes.ok().flatten().unwrap_or_default());
-    let manual_purposes = manual_purposes.into_iter().chain(std::iter::repeat(None));
-    Ok(file_purposes
-        .into_iter()
-        .zip(manual_purposes)
-        .map(|(file_purpose, manual_purposes)| file_purpose.or(manual_purposes))
-        .collect())
+    Ok(purposes.await?.unwrap_or_else(|| vec![None; lines.len()]))
 }
 
 /// Returns the names of the bank's rule sets, in addition to the default one.
@@ -343,7 +333,7 @@ pub(super) async fn submit(Extension(jobs): Extension<BackgroundJobs>, posted: P
         Ok(entry) => entry.ok_or_else(|| Error::bad_request(strings.upload_gone))?,
         Err(error) => return rejected_upload_page(&posted, error),
     };
-    spawn_remittance_replication(session, directory.clone(), entry.clone());
+    spawn_storage_of_texts(session, directory.clone(), entry.clone());
     let (key, is_ready) = (entry.file.key, entry.state != BatchState::AwaitsRelease);
     let notice = fill!(strings.submitted, message_id = entry.file.message_id);
     if is_ready && !session.has_permission(Permission::ReportFileProgress) {
@@ -356,21 +346,15 @@ pub(super) async fn submit(Extension(jobs): Extension<BackgroundJobs>, posted: P
     Ok(redirect_with_flash(session, &format!("/console/files/{key:x}"), &notice))
 }
 
-/// Distributes the payers' remittance texts to all nodes in the background, so that statements include them
-/// on any node.
-fn spawn_remittance_replication(session: &Session, directory: PathBuf, entry: BatchEntry) {
-    let connection = session.ledger_connection.clone();
+/// Stores the payers' remittance texts in the background. Whoever executes the file may lack the right to.
+fn spawn_storage_of_texts(session: &Session, directory: PathBuf, entry: BatchEntry) {
+    let (connection, customers) = (session.ledger_connection.clone(), session.customer_file.clone());
     tokio::task::spawn_blocking(move || {
-        let missing = match PaymentFiles::new(&*connection, directory).replicate_texts(&entry) {
-            Ok(missing) if missing.is_empty() => return,
-            Ok(missing) => missing.join("; "),
-            Err(error) => error.to_string(),
-        };
-        tracing::warn!(
-            missing,
-            file = entry.file.message_id,
-            "remittance texts were not distributed to all nodes"
-        );
+        if let Err(error) =
+            PaymentFiles::new(&*connection, directory).with_customers(customers).store_texts(&entry)
+        {
+            tracing::warn!(%error, file = entry.file.message_id, "remittance texts were not stored");
+        }
     });
 }
 

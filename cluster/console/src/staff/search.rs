@@ -17,9 +17,9 @@ use fen_connection::{Connection, ConnectionError};
 use fen_customers::{CustomerMatches, CustomerSearchHit, DetailField};
 use fen_ledger::search::Bounds;
 use fen_ledger::{Direction, LoanNumber, Period, TransferSearch};
-use fen_payments::texts::{RemittanceInfo, SearchCursor, SearchTerms};
+use fen_payments::texts::{RemittanceInfo, RemittanceStore, SearchCursor, SearchTerms};
 use fen_workflows::customer;
-use fen_workflows::files::{PaymentFiles, to_single_line};
+use fen_workflows::files::to_single_line;
 use fen_workflows::formatting::{format_id, parse_reference};
 use maud::{Html, html};
 use std::cmp::Reverse;
@@ -246,15 +246,14 @@ async fn search_payment_texts(
     from: Option<SearchCursor>,
     is_outage_known: bool,
 ) -> Result<RemittanceMatches, Error> {
-    let (Some(terms), Some(directory)) = (SearchTerms::parse(text), session.backend_host.files_directory())
-    else {
+    let (Some(terms), Some(customers)) = (SearchTerms::parse(text), session.customer_file.clone()) else {
         return Ok(RemittanceMatches::default());
     };
     let found = session.query_ledger(move |connection| {
         let mut files = connection.batches(None)?;
         files.sort_by_key(|entry| Reverse(entry.submitted_at));
         let keys: Vec<u128> = files.iter().map(|entry| entry.file.key).collect();
-        let found = PaymentFiles::new(connection, directory).remittance_store().search(&terms, &keys, from);
+        let found = RemittanceStore::new(Some(&*customers)).search(&terms, &keys, from);
         let ids = found.payments.iter().map(|(id, _)| TransferId::new(*id)).collect();
         // Rejected items are not in the ledger.
         let posted = lookup_transfers(connection, ids, is_outage_known)?.into_iter().zip(&found.payments);

@@ -170,8 +170,9 @@ impl UserWorkflows {
             )));
         }
         let directory = self.payment_files_directory.clone().unwrap_or_default();
-        let files = PaymentFiles::new(&*self.user.ledger_connection, directory);
-        let erased = erase_payment_texts(self.user.permissions, &files, file, number)?;
+        let files = PaymentFiles::new(&*self.user.ledger_connection, directory)
+            .with_customers(self.user.customer_file.clone());
+        let erased = erase_payment_texts(self.user.permissions, &files, number)?;
         let lagging_nodes = erased.erase_record(file, number)?;
         truncate_erased_documents(self.payment_files_directory.as_deref(), file)?;
         Ok(lagging_nodes)
@@ -248,7 +249,8 @@ impl UserWorkflows {
     }
 
     fn payment_files(&self) -> Result<PaymentFiles<'_>, ServiceError> {
-        Ok(PaymentFiles::new(&*self.user.ledger_connection, self.directory()?))
+        Ok(PaymentFiles::new(&*self.user.ledger_connection, self.directory()?)
+            .with_customers(self.user.customer_file.clone()))
     }
 
     /// Returns all payment files, newest first.
@@ -289,12 +291,9 @@ impl UserWorkflows {
         {
             return self.execute(&entry);
         }
-        // Executing a file also distributes its texts. Payments do not depend on them.
-        if !self.payment_files()?.replicate_texts(&entry).is_ok_and(|missing| missing.is_empty()) {
-            tracing::warn!(
-                file = entry.file.message_id,
-                "remittance texts were not distributed to all nodes"
-            );
+        // Executing a file also stores its texts. Payments do not depend on them.
+        if let Err(error) = self.payment_files()?.store_texts(&entry) {
+            tracing::warn!(%error, file = entry.file.message_id, "remittance texts were not stored");
         }
         Ok(entry)
     }

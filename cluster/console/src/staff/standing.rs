@@ -167,7 +167,9 @@ fn create(books: &dyn Connection, form: &PostedForm, from: u128, back: &str) -> 
     let directory = files::files_directory(&form.session)?;
     let rules = files::load_payment_file_rules(&directory, "")?;
     let mut summary = files::with_upload(&directory, (form.id()?, text.as_bytes()), false, |path| {
-        PaymentFiles::new(books, directory.clone()).create_standing_instructions(path, &rules, &recurring)
+        PaymentFiles::new(books, directory.clone())
+            .with_customers(form.session.customer_file.clone())
+            .create_standing_instructions(path, &rules, &recurring)
     })?;
     if let Some((_, detail)) = summary.rejected.pop() {
         return Err(Error::for_field("", labels.standing_rejected).with_detail(&detail));

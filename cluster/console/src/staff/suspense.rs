@@ -72,7 +72,8 @@ fn render_forms(session: &Session, receipt: u128, loan: &str, input: FormInput<'
 
 fn resolve(books: &dyn Connection, form: &PostedForm, id: u128, is_return: bool) -> Result<Done, Error> {
     let strings = &MessageCatalog::current().debt_collection;
-    let files = PaymentFiles::new(books, form.session.backend_host.files_directory().unwrap_or_default());
+    let files = PaymentFiles::new(books, form.session.backend_host.files_directory().unwrap_or_default())
+        .with_customers(form.session.customer_file.clone());
     let open = files.open_receipts()?;
     let receipt = open.iter().find(|receipt| receipt.transfer.id.get() == id);
     let receipt = receipt.ok_or_else(|| Error::for_field("", strings.not_in_suspense))?;

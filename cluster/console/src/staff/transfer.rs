@@ -21,7 +21,7 @@ use fen_connection::Connection;
 use fen_customers::{CustomerRequest, payment_purpose_key};
 use fen_workflows::customer::customer_number;
 use fen_workflows::description::displayed_descriptions;
-use fen_workflows::files::{PaymentFiles, payment_narrative};
+use fen_workflows::files::{RemittanceStore, payment_narrative};
 use fen_workflows::formatting::{format_id, format_reference};
 use fen_workflows::order::{self, CommandOutcome};
 use fen_workflows::payment::{self, PaymentOrder};
@@ -154,26 +154,22 @@ pub(super) async fn transfer_page(session: Session, Path(raw_id): Path<String>) 
     let started_at = Instant::now();
     let labels = &session.messages().staff_pages;
     let number = parse_path_id(&raw_id)?;
-    let directory = session.backend_host.files_directory();
     let found = session.query_ledger(move |connection| {
         let Some(transfer) = connection.transfer(TransferId::new(number))? else { return Ok(None) };
         let reversal = find_reversal(connection, &transfer)?;
         let is_reservation = transfer.flags.contains(TransferFlags::PENDING);
         let state = is_reservation.then(|| reservation_state(connection, &transfer)).transpose()?;
-        let store = directory.map(|directory| PaymentFiles::new(connection, directory).remittance_store());
-        let file_purpose =
-            payment_narrative(store.and_then(|mut store| store.remittance_for_payment(&transfer)), false);
-        Ok(Some((transfer, reversal, state, file_purpose)))
+        Ok(Some((transfer, reversal, state)))
     });
-    let Some((transfer, reversal, state, file_purpose)) = found.await? else {
+    let Some((transfer, reversal, state)) = found.await? else {
         return Err(Error::not_found(fill!(labels.no_payment, payment = raw_id)));
     };
-    let purpose = session
-        .query_customer_file(move |file| Ok(displayed_descriptions(Some(file), &[transfer])))
-        .await
-        .ok()
-        .flatten();
-    let purpose = purpose.unwrap_or_default().pop().flatten().or(file_purpose);
+    let purpose = session.query_customer_file(move |file| {
+        let of_file =
+            || payment_narrative(RemittanceStore::new(Some(file)).remittance_for_payment(&transfer), false);
+        Ok(displayed_descriptions(Some(file), &[transfer]).pop().flatten().or_else(of_file))
+    });
+    let purpose = purpose.await.ok().flatten().flatten();
     let (details, requester) = tokio::join!(
         render_transfer_details(&session, &transfer, state),
         render_requester(&session, number, started_at)

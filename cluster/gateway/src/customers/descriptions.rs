@@ -18,6 +18,7 @@ use fen_customers::{
     payment_purpose_key,
 };
 use fen_json::descriptions::Description;
+use fen_ledger::lookup::customer_of;
 use fen_node::access::record_rejection;
 use fen_shard::caller::Caller;
 use futures_util::future::BoxFuture;
@@ -50,7 +51,11 @@ impl Gateway {
                     directory.access_control.authorize(current_principal().as_ref(), Operation::KeepTexts);
                 decision.map_err(ServeError::denied).inspect_err(record_rejection)?;
             }
-            caller.set_descriptions(self.node_context.seal_descriptions(descriptions, call.deadline).await?);
+            let payee = |text: &Description| customer_of(transfers[text.event_index].credit_account_id);
+            let payees: Vec<Option<u64>> = descriptions.iter().map(payee).collect();
+            caller.set_descriptions(
+                self.node_context.seal_descriptions(descriptions, &payees, call.deadline).await?,
+            );
             let result = self.submit_transfers(Bytes::copy_from_slice(transfers.as_bytes()), call).await;
             caller.set_descriptions(Bytes::new());
             let has_chain = transfers.iter().any(|transfer| transfer.flags.contains(TransferFlags::LINKED));

@@ -1,4 +1,4 @@
-//! The part of a backup that the cluster keeps outside its logs: the keys of customer records, the texts of payment files
+//! The part of a backup that the cluster keeps outside its logs: the keys of customer records
 //! and the audit trails. A [`Listing`] names its chunks, and the manifest names the listing.
 //!
 //! **Invariants.** Unlike ledger data, a chunk is deleted once no backup needs it, so that an erased key lasts only as long
@@ -44,7 +44,7 @@ pub(super) struct Chunk {
 pub(super) struct Listing {
     /// Rows of keys and erasures.
     keys: Vec<Chunk>,
-    /// The texts and audit trails, by their path in a restored node's data directory.
+    /// The audit trails, by their path in a restored node's data directory.
     files: BTreeMap<String, Vec<Chunk>>,
     /// What the cluster could not supply.
     lacks: Vec<String>,

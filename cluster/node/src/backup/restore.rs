@@ -174,7 +174,7 @@ fn plan_personal_data<'a>(
     let configured = configs.iter().find_map(|config| Some(config.archive.as_ref()?.directory.as_path()));
     let explicit = backup_dir.log_archive_path.as_deref();
     if let Some(archive) = replayed.or(explicit).or(configured) {
-        match personal_data.add_archive(archive, replayed.is_some()) {
+        match personal_data.add_archive(archive) {
             // A new cluster's archive, or a standby's copy of the primary's, need not exist yet.
             Err(BackupError::File { source, .. })
                 if source.kind() == io::ErrorKind::NotFound && explicit.is_none() => {}

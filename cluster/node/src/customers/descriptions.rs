@@ -5,15 +5,14 @@
 
 use super::changes::{CustomerWritePlan, missing_key_error};
 use super::key_ring::{KeyRef, StoredKey};
+use super::payee_keys::description_record;
 use super::protocol::PlainDescription;
 use crate::NodeContext;
 use data_encoding::BASE64;
 use fen_base::clock::ProposalClock as _;
 use fen_base::error::ServeError;
 use fen_book::TransferId;
-use fen_customers::{
-    CustomerDetails, EntryKind, SealedEntry, build_payment_purpose_entry, payment_purpose_key,
-};
+use fen_customers::{CustomerDetails, EntryKind, SealedEntry, payment_purpose_key};
 use fen_raft::GroupId;
 use fen_shard::customer_records::{CustomerRecordId, SealedDescription, record_version_at};
 use std::collections::{BTreeMap, BTreeSet};
@@ -37,12 +36,11 @@ impl NodeContext {
         let keys: BTreeMap<u64, StoredKey> =
             keys.into_iter().map(|key| (key.record.customer_id, key)).collect();
         let mut encoded = Vec::new();
-        for PlainDescription { transfer_id, customer, text } in descriptions {
+        for description @ PlainDescription { transfer_id, customer, .. } in descriptions {
             let key = keys.get(customer).ok_or_else(|| missing_key_error(*customer))?;
             let subject = (EntryKind::Payment, payment_purpose_key(*transfer_id));
-            let entry =
-                SealedEntry::seal(subject, 0, Some(key.key), &build_payment_purpose_entry(*customer, text))
-                    .map_err(ServeError::internal)?;
+            let entry = SealedEntry::seal(subject, 0, Some(key.key), &description_record(description))
+                .map_err(ServeError::internal)?;
             let (transfer_id, ciphertext) = (TransferId::new(*transfer_id), entry.content());
             SealedDescription { transfer_id, customer_id: *customer, key_id: key.id(), ciphertext }
                 .encode(&mut encoded);

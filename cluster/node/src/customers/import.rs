@@ -6,7 +6,7 @@
 use super::changes::CustomerWritePlan;
 use super::key_ring::{KeyRef, StoredKey};
 use super::protocol::{self, CustomerLeaderRequest, RECORD_BYTES_PER_MESSAGE};
-use super::run_blocking;
+use super::{RELEASED_TEXTS_DIR, run_blocking};
 use crate::NodeContext;
 use crate::directory::Directory;
 use fen_base::error::ServeError;
@@ -80,10 +80,13 @@ impl NodeContext {
         self.customer_record_state.local_file_dir.as_deref()
     }
 
-    /// Returns whether this node has a local file. It is assumed to if the node stops before the check has run.
+    /// Returns whether this node has a local file, or an earlier release's texts. It is assumed to if the node stops before
+    /// the check has run.
     pub(crate) async fn has_local_customer_file(&self) -> bool {
         let Some(dir) = self.local_customer_file_dir().map(Path::to_owned) else { return false };
-        run_blocking(move || Ok(dir.exists())).await.unwrap_or(true)
+        run_blocking(move || Ok(dir.exists() || dir.with_file_name(RELEASED_TEXTS_DIR).exists()))
+            .await
+            .unwrap_or(true)
     }
 
     /// Asks a node whether it has a local file.

@@ -14,7 +14,7 @@ use crate::directory::Directory;
 use data_encoding::BASE64;
 use fen_base::error::ServeError;
 use fen_book::Behaviour;
-use fen_customers::{CustomerStore, EntryKind, SealedEntry};
+use fen_customers::{CustomerStore, EntryKind, ErasureList, SealedEntry};
 use fen_raft::GroupId;
 use fen_shard::books::CustomerRecordsView;
 use fen_shard::customer_records::{CustomerRecordId, RecordHeader};
@@ -132,25 +132,24 @@ impl NodeContext {
     }
 }
 
-/// The erasures that a restore knows of: the latest tombstone of each customer.
+/// The erasures that a restore knows of: the version of the latest one of each customer and text.
 #[derive(Default)]
-pub(crate) struct KnownErasures(BTreeMap<u64, SealedEntry>);
+pub(crate) struct KnownErasures(BTreeMap<CustomerRecordId, u64>);
 
 impl KnownErasures {
     /// Adds the erasures among some rows of keys.
     pub(crate) fn add_rows(&mut self, rows: &[u8]) {
         for row in decode_key_rows(rows).filter(StoredKey::is_erasure) {
             if !self.covers(&row) {
-                let (customer, version) = (row.record.customer_id, row.first_record_version);
-                let tombstone =
-                    SealedEntry::from_parts((EntryKind::Customer, customer), version, row.key, Vec::new());
-                self.0.insert(customer, tombstone);
+                self.0.insert(row.record, row.first_record_version);
             }
         }
     }
 
     fn covers(&self, key: &StoredKey) -> bool {
-        self.0.get(&key.record.customer_id).is_some_and(|erasure| key.first_record_version <= erasure.version)
+        [key.record, CustomerRecordId::for_customer_details(key.record.customer_id)]
+            .iter()
+            .any(|id| self.0.get(id).is_some_and(|version| key.first_record_version <= *version))
     }
 }
 
@@ -193,7 +192,12 @@ impl<'a> KeyInstaller<'a> {
         if self.directory.standby.is_some() && is_logged {
             return Ok(());
         }
-        let store = CustomerStore::new(self.local_file_dir, self.node);
-        store.store_if_newer(self.erasures.0.values().cloned().collect()).map(drop)
+        let (texts, customers): (Vec<_>, Vec<_>) =
+            self.erasures.0.iter().partition(|(id, _)| id.payment_id_low_bits.is_some());
+        ErasureList(self.local_file_dir.clone()).append(&texts)?;
+        let tombstones = customers.into_iter().map(|(id, version)| {
+            SealedEntry::from_parts((EntryKind::Customer, id.customer_id), *version, [0; 32], Vec::new())
+        });
+        CustomerStore::new(self.local_file_dir, self.node).store_if_newer(tombstones.collect()).map(drop)
     }
 }

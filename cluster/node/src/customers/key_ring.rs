@@ -76,16 +76,16 @@ pub(super) fn entry_kind_and_number(id: CustomerRecordId) -> (EntryKind, u64) {
         .map_or((EntryKind::Customer, id.customer_id), |payment| (EntryKind::Payment, payment))
 }
 
-/// Returns a row for each of a slot's customers who was ever erased.
+/// Returns a row for each of a slot's customers and texts that was ever erased.
 pub(super) fn erasure_rows(records: &CustomerRecords, slot: Slot) -> impl Iterator<Item = StoredKey> {
     records.records_in_slot(slot).filter_map(|(id, record)| StoredKey::for_erasure(id, record))
 }
 
 impl StoredKey {
-    /// Returns the row by which the archive and a backup record a customer's latest erasure, if there was one. It has the
+    /// Returns the row by which the archive and a backup record the latest erasure of a customer or a text, if there was one. It has the
     /// erasure's version and no key.
     pub(super) fn for_erasure(record: CustomerRecordId, header: RecordHeader) -> Option<Self> {
-        (record.payment_id_low_bits.is_none() && header.last_erasure_version != 0).then_some(Self {
+        (header.last_erasure_version != 0).then_some(Self {
             record,
             first_record_version: header.last_erasure_version,
             key: [0; 32],

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use data_encoding::BASE64;
 use fen_api::request_id::RequestId;
 use fen_base::error::ServeError;
-use fen_customers::{CustomerRequest, ErasureGuard, SealedEntry};
+use fen_customers::{CustomerDetails, CustomerRequest, ErasureGuard, SealedEntry};
 use fen_shard::customer_records::{CustomerRecordId, Rejection};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -25,12 +25,22 @@ pub(super) enum CustomerLeaderRequest {
     Query { request: CustomerRequest, slots: u32 },
     /// Applies each item of a change once, however often it is sent. Returns a `ChangeOutcome`.
     Change(ChangePart),
-    /// Returns an `EntryPage` with the records of the first slots in this range. Its cursor is the next slot.
+    /// Returns an `EntryPage` with the customers' details in the first slots in this range. Its cursor is the next slot.
     Export { from: usize, to: usize },
     /// Returns the `KeyPage` that follows a record. Without `has_rows`, it only counts.
     Keys { after: Option<CustomerRecordId>, has_rows: bool },
     /// Encrypts descriptions, and returns them encoded, in base64. A follower that has the keys also serves it.
     Seal(Vec<PlainDescription>),
+    /// Encrypts the texts that name their payees, or decrypts texts. Returns an optional result for each.
+    ApplyPayeeKeys { texts: Vec<(u64, String)>, seals: bool },
+    /// Returns the content of each of these parts of payment files' texts.
+    ReadParts(Vec<CustomerRecordId>),
+    /// Stores those of the parts that do not exist. Returns nothing.
+    StoreParts(Vec<(CustomerRecordId, String)>),
+    /// Erases files, their lines or descriptions, unless each has an erasure of at least the given version. Returns nothing.
+    EraseTexts(Vec<(CustomerRecordId, u64)>),
+    /// Returns the ids of those of some descriptions that name a customer. `slots` is as in `Query`.
+    FindMentions { payments: Vec<u64>, customer: u64, details: CustomerDetails, slots: u32 },
     /// Imports entries of a local file, in base64. Returns nothing.
     Import(String),
     /// Schedules a check of the shard's archived keys, which a deposed leader may have overwritten. Returns nothing.
@@ -43,6 +53,8 @@ pub(super) struct PlainDescription {
     pub(super) transfer_id: u128,
     pub(super) customer: u64,
     pub(super) text: String,
+    /// The payee, if `text` is already ciphertext under their key.
+    pub(super) sealed_for_payee: Option<u64>,
 }
 
 /// Some or all items of a client's change, for one shard.

@@ -1,5 +1,6 @@
 //! Serves requests about customer records on a shard's leader. Reads are linearizable.
 
+use super::payee_keys::{payee_of, stored_text};
 use super::protocol::{self, CustomerLeaderRequest, RECORD_BYTES_PER_MESSAGE};
 use super::run_blocking;
 use crate::NodeContext;
@@ -49,6 +50,19 @@ impl NodeContext {
             CustomerLeaderRequest::Seal(texts) => {
                 protocol::encode(&self.seal_on_replica(group, &texts).await?)
             }
+            CustomerLeaderRequest::ApplyPayeeKeys { texts, seals } => {
+                protocol::encode(&self.apply_payee_keys_on_replica(group, texts, seals).await?)
+            }
+            CustomerLeaderRequest::ReadParts(ids) => protocol::encode(&self.read_parts(group, &ids).await?),
+            CustomerLeaderRequest::StoreParts(parts) => {
+                protocol::encode(&self.store_parts(group, parts).await?)
+            }
+            CustomerLeaderRequest::EraseTexts(erasures) => {
+                protocol::encode(&self.erase_texts_as_leader(group, erasures).await?)
+            }
+            CustomerLeaderRequest::FindMentions { payments, customer, details, slots } => {
+                protocol::encode(&self.find_mentions(group, payments, (customer, &details), slots).await?)
+            }
             CustomerLeaderRequest::Import(entries) => {
                 self.check_site_is_writable()?;
                 protocol::encode(&self.import_as_leader(group, &protocol::decode_entries(&entries)?).await?)
@@ -79,14 +93,15 @@ impl NodeContext {
                     .into_iter()
                     .map(|customer| Some(CustomerRecordId::for_customer_details(customer)))
                     .collect();
-                self.read_field(group, records, ids, DetailField::Name).await
+                self.read_field(group, records, ids, |details| details.get(DetailField::Name).to_owned())
+                    .await
             }
             CustomerRequest::ReadPaymentPurposes(payments) => {
                 let text = |payment| {
                     records.payment_text_record_id(payment).filter(|id| view.serves_slot(id.slot()))
                 };
                 let ids = payments.into_iter().map(text).collect();
-                self.read_field(group, records, ids, DetailField::OtherName).await
+                self.read_field(group, records, ids, stored_text).await
             }
             CustomerRequest::Read(customer) => {
                 let details = self
@@ -100,9 +115,34 @@ impl NodeContext {
                 Ok(CustomerReply::Found(found))
             }
             CustomerRequest::Change(_)
+            | CustomerRequest::Texts(_)
             | CustomerRequest::Erase(_)
             | CustomerRequest::SetPaymentPurpose { .. } => Err(protocol::malformed_message_error()),
         }
+    }
+
+    /// Serves a `CustomerLeaderRequest::FindMentions`.
+    async fn find_mentions(
+        &self,
+        group: GroupId,
+        payments: Vec<u64>,
+        (customer, details): (u64, &CustomerDetails),
+        expected_slots: u32,
+    ) -> Result<Vec<CustomerRecordId>, ServeError> {
+        let view = self.read_records_as_leader(group).await?;
+        if !serves_expected_slots(&view, &CustomerRequest::ReadPaymentPurposes(Vec::new()), expected_slots) {
+            return Err(ServeError::Busy);
+        }
+        let ids = payments.into_iter().filter_map(|payment| view.records.payment_text_record_id(payment));
+        let ids: Vec<_> = ids.filter(|id| view.serves_slot(id.slot())).collect();
+        let mut texts = self.read_records(group, &view.records, &ids).await?;
+        texts.retain(|_, text| {
+            payee_of(text).map_or_else(
+                || details.is_named_in(text.get(DetailField::OtherName)),
+                |payee| payee == customer,
+            )
+        });
+        Ok(texts.into_keys().collect())
     }
 
     /// Decrypts records. Those that are erased, that only hold a key or whose keys are gone are omitted.
@@ -122,11 +162,11 @@ impl NodeContext {
         group: GroupId,
         records: &CustomerRecords,
         ids: Vec<Option<CustomerRecordId>>,
-        field: DetailField,
+        field: fn(&CustomerDetails) -> String,
     ) -> Result<CustomerReply, ServeError> {
         let existing: Vec<CustomerRecordId> = ids.iter().flatten().copied().collect();
         let details = self.read_records(group, records, &existing).await?;
-        let texts = ids.into_iter().map(|id| Some(details.get(&id?)?.get(field).to_owned()));
+        let texts = ids.into_iter().map(|id| details.get(&id?).map(field));
         Ok(CustomerReply::Names(texts.collect()))
     }
 
@@ -142,7 +182,9 @@ impl NodeContext {
             if !view.serves_slot(*slot) {
                 return Err(ServeError::Busy);
             }
-            for (id, record) in view.records.records_in_slot(*slot) {
+            for (id, record) in
+                view.records.records_in_slot(*slot).filter(|(id, _)| id.payment_id_low_bits.is_none())
+            {
                 ids.push(id);
                 bytes += record.ciphertext_bytes;
             }

@@ -5,6 +5,7 @@
 
 use super::changes::{ChangeCall, missing_name_error};
 use super::protocol::{self, CustomerLeaderRequest, PlainDescription, RECORD_BYTES_PER_MESSAGE};
+use super::require_shard_of_slot;
 use crate::NodeContext;
 use crate::directory::Directory;
 use crate::router::backoff::RetryBackoff;
@@ -15,7 +16,6 @@ use fen_api::request_id::RequestId;
 use fen_base::clock::ProposalClock as _;
 use fen_base::error::{ErrorDetail, ServeError};
 use fen_base::peer_request::PeerRequest;
-use fen_book::home::Slot;
 use fen_customers::{
     CustomerDetails, CustomerMatches, CustomerReply, CustomerRequest, DetailField, EntryPage, ErasureGuard,
     SearchIndex, build_payment_purpose_entry,
@@ -42,12 +42,6 @@ const STRAGGLER_TIMEOUT: Duration = Duration::from_secs(3);
 
 type CustomerDetailChanges = Vec<(u64, CustomerDetails)>;
 
-fn require_shard_of_slot(directory: &Directory, slot: Slot) -> Result<GroupId, ServeError> {
-    directory
-        .shard_of_slot(slot)
-        .ok_or_else(|| ServeError::unavailable(ErrorCause::NotBootstrapped, "the cluster has no shards yet"))
-}
-
 fn group_customers_by_shard(
     directory: &Directory,
     customers: &[u64],
@@ -71,7 +65,7 @@ async fn wait_for_retry(backoff: &RetryBackoff, deadline: Instant) -> bool {
 }
 
 /// Repeats an attempt while it returns `Busy` and there is time left.
-async fn retry_while_busy<T, F: Future<Output = Result<T, ServeError>>>(
+pub(super) async fn retry_while_busy<T, F: Future<Output = Result<T, ServeError>>>(
     deadline: Instant,
     attempt: impl Fn() -> F,
 ) -> Result<T, ServeError> {
@@ -157,26 +151,28 @@ impl NodeContext {
         retry_while_busy(deadline, || self.route_customer_request(&call, request.clone(), deadline)).await
     }
 
-    /// Validates descriptions, and encrypts them for [`Caller::set_descriptions`].
+    /// Validates descriptions, and encrypts them for [`Caller::set_descriptions`]. `payees` has one entry for each.
     pub async fn seal_descriptions(
         &self,
         descriptions: &[Description],
+        payees: &[Option<u64>],
         deadline: Instant,
     ) -> Result<Bytes, ServeError> {
         retry_while_busy(deadline, || async move {
-            let (directory, mut by_shard) =
-                (self.shard_router.directory(), BTreeMap::<GroupId, Vec<PlainDescription>>::new());
+            let mut texts = Vec::new();
             for Description { transfer_id, customer, text, .. } in descriptions {
                 check_fields(&build_payment_purpose_entry(*customer, text))?;
-                let plain = PlainDescription {
-                    transfer_id: transfer_id.get(),
-                    customer: *customer,
-                    text: text.clone(),
-                };
+                let (transfer_id, customer, text) = (transfer_id.get(), *customer, text.clone());
+                texts.push(PlainDescription { transfer_id, customer, text, sealed_for_payee: None });
+            }
+            Box::pin(self.seal_for_payees(&mut texts, payees, deadline)).await?;
+            let (directory, mut by_shard) =
+                (self.shard_router.directory(), BTreeMap::<GroupId, Vec<PlainDescription>>::new());
+            for text in texts {
                 by_shard
-                    .entry(require_shard_of_slot(&directory, slot_of_customer(*customer))?)
+                    .entry(require_shard_of_slot(&directory, slot_of_customer(text.customer))?)
                     .or_default()
-                    .push(plain);
+                    .push(text);
             }
             let mut encoded = Vec::new();
             for (group, texts) in by_shard {
@@ -231,11 +227,12 @@ impl NodeContext {
                     None => Ok(CustomerReply::Found(results.found)),
                 }
             }
+            CustomerRequest::Texts(request) => Box::pin(self.route_text_request(request, deadline)).await,
             CustomerRequest::Change(_) => Err(protocol::malformed_message_error()),
         }
     }
 
-    async fn query_customers_on_shard(
+    pub(super) async fn query_customers_on_shard(
         &self,
         directory: &Directory,
         group: GroupId,
@@ -372,6 +369,7 @@ impl NodeContext {
                 *text = text.take().or(found);
             }
         }
+        Box::pin(self.open_for_payees(&mut texts, deadline)).await?;
         Ok(CustomerReply::Names(texts))
     }
 
@@ -501,7 +499,7 @@ impl NodeContext {
         Ok(changes)
     }
 
-    /// Returns one page of all records with their keys, starting at a slot. Its cursor is the next slot.
+    /// Returns one page of all customers' details with their keys, starting at a slot. Its cursor is the next slot.
     pub async fn export_customers(&self, from: usize, deadline: Instant) -> Result<EntryPage, ServeError> {
         if from >= all_slots().len() {
             return Err(ServeError::invalid_field("cursor", "must come from the previous page"));

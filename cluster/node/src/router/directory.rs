@@ -237,7 +237,6 @@ impl ShardRouter {
             | PeerRequest::ApplyPrimarySiteEntries(_)
             | PeerRequest::OnBehalfOf(..)
             | PeerRequest::SubmitCrossShardBatch(..)
-            | PeerRequest::RemittanceTexts(_)
             | PeerRequest::Console(_)
             | PeerRequest::CustomerRecords(_)
             | PeerRequest::NodeFiles(_)

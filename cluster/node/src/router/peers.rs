@@ -218,9 +218,6 @@ impl ForwardHandler for ShardRouter {
             router.peer_clock_monitor.log_time().observe(log_time.unwrap_or_default());
             let response = match PeerRequest::decode(request) {
                 Err(error) => Err(ServeError::invalid_input(error)),
-                Ok(PeerRequest::RemittanceTexts(peer_request)) => {
-                    Box::pin(router.serve_texts_request(peer_request)).await
-                }
                 Ok(PeerRequest::Console(peer_request)) => {
                     Box::pin(router.serve_peer_console_request(&peer_request)).await
                 }

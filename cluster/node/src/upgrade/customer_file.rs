@@ -6,17 +6,18 @@
 //!
 //! A restore also writes the file, with the records or erasures that it has found outside the logs.
 
-use super::{FailureLog, RETRY_DELAY};
+use super::{FailureLog, REQUEST_TIMEOUT, RETRY_DELAY, text_files};
 use crate::NodeContext;
-use crate::customers::run_blocking;
+use crate::customers::{RELEASED_TEXTS_DIR, run_blocking};
 use fen_base::error::ServeError;
-use fen_customers::{CustomerStore, TOTAL_BUCKET_COUNT};
+use fen_customers::{CUSTOMERS_PER_REQUEST_MAX, CustomerStore, ErasureList, TOTAL_BUCKET_COUNT};
 use futures_util::future::join_all;
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Read as _};
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
+use tokio::time::Instant;
 
 /// The interval between checks for a local file.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -63,6 +64,7 @@ pub(super) async fn wait_for_imports(context: &NodeContext) {
 
 /// Sends the file to the shards, and destroys it unless it has changed in the meantime.
 async fn import(context: &NodeContext, dir: &Path) -> Result<(), ServeError> {
+    text_files::import(context, dir.with_file_name(RELEASED_TEXTS_DIR)).await?;
     let (dir, node) = (dir.to_owned(), context.node_id.0);
     let store = Arc::new(CustomerStore::new(&dir, node));
     let reader = store.clone();
@@ -75,13 +77,18 @@ async fn import(context: &NodeContext, dir: &Path) -> Result<(), ServeError> {
         context.import_customer_entries(buckets.into_iter().flatten().collect()).await?;
     }
     drop(store);
+    let list = ErasureList(dir.clone());
+    let erased_texts: Vec<_> = run_blocking(move || list.read()).await?.into_iter().collect();
+    for erasures in erased_texts.chunks(CUSTOMERS_PER_REQUEST_MAX) {
+        context.erase_texts(erasures, Instant::now() + REQUEST_TIMEOUT).await?;
+    }
     run_blocking(move || {
         if CustomerStore::new(&dir, node).versions()? != versions {
             return Err(io::Error::other("it changed during the import"));
         }
         destroy_key_file(&dir.join("payments"))?;
         destroy_key_file(&dir)?;
-        fs::remove_dir_all(&dir)
+        if dir.exists() { fs::remove_dir_all(&dir) } else { Ok(()) }
     })
     .await?;
     tracing::info!("the local customer file was imported into the shards");

@@ -32,8 +32,8 @@ const PARTITIONS: u16 = 64;
 const PARTITION_SHIFT: u32 = 26;
 /// The capacity of a page after its length prefix.
 const PAGE_PAYLOAD_BYTES_MAX: usize = PAGE_BYTES - size_of::<u64>();
-/// The largest ciphertext that is stored in a page. It is far above that of any valid text.
-const CIPHERTEXT_BYTES_MAX: usize = PAGE_BYTES / 2;
+/// The largest ciphertext that is stored in a page. A larger one stays in memory.
+const CIPHERTEXT_BYTES_MAX: usize = PAGE_BYTES - 1_024;
 
 type RecordsById = BTreeMap<CustomerRecordId, EncryptedCustomerRecord>;
 

@@ -20,7 +20,6 @@ mod payments;
 mod preview;
 mod products;
 mod query;
-mod texts;
 
 pub use commands::{add_account_line, add_account_status};
 pub use error_cause::ErrorCause;
@@ -33,12 +32,10 @@ pub use preview::{
 };
 pub use products::StoredProduct;
 pub use query::{ExportResponse, LoanEventAmounts, Query, QueryResponse};
-pub use texts::{RemittanceNodes, RemittanceUploadChunk};
 
 use fen_book::{Account, AccountId, Reply, Transfer, TransferId};
 use fen_json::command::ExecCommand;
 use fen_ledger::{Body, Clock as _, InvalidRequest, LedgerError, SystemClock, Ticket, Timestamp};
-use std::sync::Arc;
 use std::time::Instant;
 use thiserror::Error;
 
@@ -164,12 +161,6 @@ pub trait Connection: Send + Sync {
     /// to other traffic.
     fn received_command_count(&self) -> u64 {
         0
-    }
-
-    /// Returns the nodes that store payers' remittance texts, or `None` for an embedded ledger, which stores
-    /// them alongside its data.
-    fn remittance_nodes(&self) -> Option<Arc<dyn RemittanceNodes>> {
-        None
     }
 }
 

@@ -15,6 +15,7 @@
 //! | `store` | the customer file of one ledger or node: customers, and the purposes of manual payments |
 //! | `names`, `bigram_filter`, `search` | the name index, in memory only |
 //! | `request` | the requests, which are the same for a local directory and a cluster |
+//! | `texts` | the texts of payment files, in parts of many lines |
 //! | `import` | CSV import of customers |
 //! | `erasures` | the erasures of an embedded ledger, which a restore repeats |
 //! | `backup` | restores the separate customer backups of earlier releases |
@@ -35,15 +36,18 @@ mod request;
 mod sealed;
 mod search;
 mod store;
+mod texts;
 
 pub use contact_notes::{ContactNote, ContactNoteError};
 pub use details::{CONTACT_NOTES_MAX, CustomerDetails, DetailError, DetailField};
 pub use erasures::{ErasureList, RecordErasure};
 pub use import::{CustomerImport, HeaderError, ImportedRow, RowError};
 pub use request::{
-    ClusterCustomerRequest, CustomerFile, CustomerMatches, CustomerReply, CustomerRequest, CustomerSearchHit,
-    EntryPage, ErasureGuard, TooManyCustomersError, description_keys, payment_purpose_key,
+    CUSTOMERS_PER_REQUEST_MAX, ClusterCustomerRequest, CustomerFile, CustomerMatches, CustomerReply,
+    CustomerRequest, CustomerSearchHit, DISPLAYED_KEYS, EntryPage, ErasureGuard, TooManyCustomersError,
+    description_keys, displayed_description_keys, displayed_descriptions, payment_purpose_key,
 };
 pub use sealed::{EntryEncryptionKey, EntryKind, SealedEntry, TOTAL_BUCKET_COUNT};
 pub use search::SearchIndex;
 pub use store::{CustomerStore, build_payment_purpose_entry};
+pub use texts::{LINES_PER_PART, TextFile, TextPart, TextRequest, part_key, part_of_line};

@@ -2,25 +2,48 @@
 
 use crate::details::CustomerDetails;
 use crate::sealed::{EntryKind, SealedEntry};
+use crate::texts::{TextPart, TextRequest};
 use data_encoding::BASE64;
+use fen_book::clearing::{Step, step_id};
+use fen_book::{Transfer, TransferId};
 use fen_connection::ConnectionError;
-use ring::digest::{SHA256, digest};
 use serde::{Deserialize, Serialize};
 use std::collections::HashMap;
 
 /// The maximum number of customers in one request.
-const CUSTOMERS_PER_REQUEST_MAX: usize = 1_000;
+pub const CUSTOMERS_PER_REQUEST_MAX: usize = 1_000;
 
-/// Returns the key under which the customer file stores a payment's description: a hash of the payment's id.
+/// Returns the key under which the customer file stores a payment's description: the lower half of the id that the payment
+/// has on its payee's shard if it is a reservation, which is a hash of its own id. Both parties can therefore find it.
 pub fn payment_purpose_key(payment: u128) -> u64 {
-    let hash = digest(&SHA256, &payment.to_le_bytes());
-    hash.as_ref().first_chunk().map_or(0, |bytes| u64::from_le_bytes(*bytes))
+    lower_half(step_id(TransferId::new(payment), Step::Leg).get())
 }
 
-/// Returns the keys that may have a payment's description, in order of precedence. Earlier releases used the lower half of
-/// the id, which several payments can share.
+/// Returns the keys that may have the description of a statement's line, in order of precedence. The second is that of a
+/// reservation on its payee's shard. Earlier releases used it for all payments, although several can share it.
 pub fn description_keys(payment: u128) -> [u64; 2] {
-    [payment_purpose_key(payment), u64::try_from(payment & u128::from(u64::MAX)).unwrap_or_default()]
+    [payment_purpose_key(payment), lower_half(payment)]
+}
+
+/// The number of [keys](displayed_description_keys) for one line of a statement.
+pub const DISPLAYED_KEYS: usize = 4;
+
+/// Returns the keys that may have the description to show with a transfer, in order of precedence. A post or a void
+/// without a description has that of its reservation, and each transfer of a payment with legs has that of the payment.
+pub fn displayed_description_keys(transfer: &Transfer) -> [u64; DISPLAYED_KEYS] {
+    let reservation = if transfer.pending_id.is_zero() { transfer.id } else { transfer.pending_id };
+    let origin = fen_book::mark::payment_id_of(transfer).unwrap_or(reservation);
+    let [[a, b], [c, d]] = [transfer.id, origin].map(|id| description_keys(id.get()));
+    [a, b, c, d]
+}
+
+/// Returns each transfer's description, given the texts under its [keys](displayed_description_keys).
+pub fn displayed_descriptions(texts: &[Option<String>]) -> impl Iterator<Item = Option<String>> {
+    texts.chunks(DISPLAYED_KEYS).map(|texts| texts.iter().flatten().next().cloned())
+}
+
+fn lower_half(id: u128) -> u64 {
+    u64::try_from(id & u128::from(u64::MAX)).unwrap_or_default()
 }
 
 /// A query or an update, in the JSON format of `fen_access::request`.
@@ -58,6 +81,8 @@ pub enum CustomerRequest {
         /// The purpose, as given by the payer.
         text: String,
     },
+    /// Reads, stores or erases the texts of payments.
+    Texts(TextRequest),
 }
 
 /// A customer returned by a search.
@@ -84,6 +109,8 @@ pub enum CustomerReply {
         /// The nodes that have not received the update yet, each with the reason.
         missing: Vec<String>,
     },
+    /// The shard with this number has some of the requested parts, and is down. A statement should not wait for it.
+    ShardDown(u32),
 }
 
 /// The requests that only a cluster serves, in the same JSON format as a [`CustomerRequest`].
@@ -158,6 +185,7 @@ impl CustomerRequest {
         match self {
             Self::Change(_) | Self::Erase(_) | Self::SetPaymentPurpose { .. } => true,
             Self::Names(_) | Self::ReadPaymentPurposes(_) | Self::Find { .. } | Self::Read(_) => false,
+            Self::Texts(request) => !matches!(request, TextRequest::Read(_)),
         }
     }
 
@@ -166,6 +194,7 @@ impl CustomerRequest {
         let count = match self {
             Self::Names(numbers) | Self::ReadPaymentPurposes(numbers) => numbers.len(),
             Self::Change(changes) => changes.len(),
+            Self::Texts(request) => request.item_count(),
             Self::Find { .. } | Self::Read(_) | Self::Erase(_) | Self::SetPaymentPurpose { .. } => 0,
         };
         (count > CUSTOMERS_PER_REQUEST_MAX).then_some(TooManyCustomersError { count })
@@ -298,6 +327,18 @@ impl dyn CustomerFile + '_ {
         Ok(texts.chunks(2).map(|pair| pair.iter().flatten().next().cloned()).collect())
     }
 
+    /// Looks up the descriptions to show with transfers, in order.
+    ///
+    /// # Errors
+    /// See `CustomerFile`.
+    pub fn lookup_displayed_descriptions(
+        &self,
+        transfers: &[Transfer],
+    ) -> Result<Vec<Option<String>>, ConnectionError> {
+        let keys: Vec<u64> = transfers.iter().flat_map(displayed_description_keys).collect();
+        Ok(displayed_descriptions(&self.lookup_payment_purposes(&keys)?).collect())
+    }
+
     /// Looks up the texts that are stored under these [keys](description_keys), in order.
     ///
     /// # Errors
@@ -313,6 +354,31 @@ impl dyn CustomerFile + '_ {
             results.extend(texts);
         }
         Ok(results)
+    }
+
+    /// Reads parts of the texts of payment files, in order.
+    ///
+    /// # Errors
+    /// Fails at once if a shard that has one of them is down. See also `CustomerFile`.
+    pub fn read_parts(&self, parts: &[TextPart]) -> Result<Vec<Option<String>>, ConnectionError> {
+        match self.execute(CustomerRequest::Texts(TextRequest::Read(parts.to_vec())))? {
+            CustomerReply::Names(texts) if texts.len() == parts.len() => Ok(texts),
+            CustomerReply::ShardDown(shard) => Err(ConnectionError::Unreachable(format!(
+                "shard {shard} has texts of payment files, and is down"
+            ))),
+            CustomerReply::Names(_)
+            | CustomerReply::Found(_)
+            | CustomerReply::Details(_)
+            | CustomerReply::Done { .. } => Err(response_mismatch()),
+        }
+    }
+
+    /// Stores or erases texts.
+    ///
+    /// # Errors
+    /// See `CustomerFile`.
+    pub fn change_texts(&self, request: TextRequest) -> Result<(), ConnectionError> {
+        self.execute(CustomerRequest::Texts(request)).map(drop)
     }
 
     /// Searches for customers whose names contain these words.

@@ -13,6 +13,7 @@ use crate::request::{
 };
 use crate::sealed::{EntryKind, SealedEntry, TOTAL_BUCKET_COUNT};
 use crate::search::RESULTS_MAX;
+use crate::texts::{TextFile, TextPart, TextRequest, part_key, part_of_line};
 use data_encoding::BASE64;
 use fen_connection::{ConnectionError, ErrorCause, ErrorCode, RejectedRequest};
 use std::collections::{BTreeMap, BTreeSet};
@@ -28,6 +29,8 @@ const _: () =
 pub struct CustomerStore {
     customers: EncryptedEntryStore,
     payment_purposes: EncryptedEntryStore,
+    /// Separate from the descriptions, all of which an erasure decrypts to find those of its customer.
+    file_parts: EncryptedEntryStore,
     erasures: ErasureList,
     /// Held by a change of an embedded ledger from its first read to its write, so that it cannot overwrite an erasure.
     change_lock: Mutex<()>,
@@ -42,6 +45,10 @@ fn now_us() -> u64 {
     u64::try_from(now.as_micros()).unwrap_or(u64::MAX >> 8)
 }
 
+fn key_of_part((file, number): TextPart) -> u64 {
+    part_key(file.owner(), number)
+}
+
 /// Builds the entry for a payment's purpose and payer.
 pub fn build_payment_purpose_entry(payer: u64, text: &str) -> CustomerDetails {
     CustomerDetails::default().with(DetailField::Name, &payer.to_string()).with(DetailField::OtherName, text)
@@ -53,7 +60,14 @@ impl CustomerStore {
         let directory = directory.into();
         let payment_purposes = EncryptedEntryStore::new(EntryKind::Payment, directory.join("payments"), node);
         let customers = EncryptedEntryStore::new(EntryKind::Customer, directory.clone(), node);
-        Self { customers, payment_purposes, erasures: ErasureList(directory), change_lock: Mutex::default() }
+        let file_parts = EncryptedEntryStore::new(EntryKind::Payment, directory.join("files"), node);
+        Self {
+            customers,
+            payment_purposes,
+            file_parts,
+            erasures: ErasureList(directory),
+            change_lock: Mutex::default(),
+        }
     }
 
     fn store_for_kind(&self, kind: EntryKind) -> &EncryptedEntryStore {
@@ -92,7 +106,13 @@ impl CustomerStore {
                 CustomerReply::Found(found.collect())
             }
             CustomerRequest::Read(customer) => CustomerReply::Details(self.customers.read(*customer)?),
+            CustomerRequest::Texts(TextRequest::Read(parts)) => {
+                let read = |part: &TextPart| self.file_parts.read(key_of_part(*part));
+                let text = |part| Ok(read(part)?.and_then(|record| record.part().map(str::to_owned)));
+                CustomerReply::Names(parts.iter().map(text).collect::<io::Result<_>>()?)
+            }
             CustomerRequest::Change(_)
+            | CustomerRequest::Texts(_)
             | CustomerRequest::Erase(_)
             | CustomerRequest::SetPaymentPurpose { .. } => CustomerReply::Done { missing: Vec::new() },
         })
@@ -133,7 +153,19 @@ impl CustomerStore {
                 }
                 Ok(tombstones)
             }
+            CustomerRequest::Texts(TextRequest::EraseMentions { customer, payments }) => {
+                let (details, mut tombstones) =
+                    (self.customers.read(*customer)?.unwrap_or_default(), Vec::new());
+                for payment in BTreeSet::from_iter(payments) {
+                    let text = self.payment_purposes.read(*payment)?.unwrap_or_default();
+                    if details.is_named_in(text.get(DetailField::OtherName)) {
+                        tombstones.extend(self.payment_purposes.prepare_erasure(*payment, now)?);
+                    }
+                }
+                Ok(tombstones)
+            }
             CustomerRequest::Names(_)
+            | CustomerRequest::Texts(_)
             | CustomerRequest::ReadPaymentPurposes(_)
             | CustomerRequest::Find { .. }
             | CustomerRequest::Read(_) => Ok(Vec::new()),
@@ -185,8 +217,9 @@ impl CustomerStore {
 
     /// Decrypts every entry, and describes what cannot be read.
     pub fn verify(&self) -> Vec<String> {
-        let errors =
-            [&self.customers, &self.payment_purposes].into_iter().filter_map(|store| store.verify().err());
+        let errors = [&self.customers, &self.payment_purposes, &self.file_parts]
+            .into_iter()
+            .filter_map(|store| store.verify().err());
         errors.map(|error| format!("customer records cannot be read: {error}")).collect()
     }
 
@@ -233,6 +266,47 @@ impl CustomerStore {
         self.store_if_newer(entries)
     }
 
+    /// Applies a request if it changes the parts of payment files.
+    fn change_parts(&self, request: &CustomerRequest) -> io::Result<()> {
+        let (store, mut entries) = (&self.file_parts, Vec::new());
+        let stored = |part| store.encrypted_entries(&[key_of_part(part)]).map(|mut found| found.pop());
+        let subject = |part| (EntryKind::Payment, key_of_part(part));
+        // An erased file has a tombstone in part 0, whether or not that part was written.
+        let is_erased =
+            |file: TextFile| stored((file, 0)).map(|first| first.is_some_and(|one| one.is_erased()));
+        let CustomerRequest::Texts(request) = request else { return Ok(()) };
+        match request {
+            TextRequest::Store(parts) => {
+                for (part, text) in parts {
+                    if stored(*part)?.is_none() && !is_erased(part.0)? {
+                        let record = CustomerDetails::of_part(text.clone());
+                        entries.push(SealedEntry::seal(subject(*part), 1, None, &record)?);
+                    }
+                }
+            }
+            TextRequest::EraseFile(file) => {
+                for part in (0..).map(|number| (*file, number)) {
+                    if part.1 > 0 && stored(part)?.is_none() {
+                        break;
+                    }
+                    entries.push(SealedEntry::tombstone(subject(part), u64::MAX));
+                }
+            }
+            TextRequest::EraseLines(file, lines) => {
+                let lines = Vec::from_iter(lines.iter().copied().collect::<BTreeSet<u64>>());
+                for lines in lines.chunk_by(|one, other| part_of_line(*one) == part_of_line(*other)) {
+                    let part = (*file, part_of_line(lines[0]));
+                    if let Some(entry) = stored(part)?.filter(|entry| !entry.is_erased()) {
+                        let (version, rest) = (entry.version + 1, entry.open()?.without_lines(lines));
+                        entries.push(SealedEntry::seal(subject(part), version, None, &rest)?);
+                    }
+                }
+            }
+            TextRequest::Read(_) | TextRequest::EraseMentions { .. } => {}
+        }
+        store.store_if_newer(entries).map(drop)
+    }
+
     fn lock_changes(&self) -> MutexGuard<'_, ()> {
         self.change_lock.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -245,7 +319,8 @@ impl CustomerStore {
         let result = self
             .prepare_entries(request, now_us())
             .and_then(|entries| self.list_erasures_and_store(entries))
-            .and_then(|_| self.query(request));
+            .and_then(|_| self.change_parts(request))
+            .and_then(|()| self.query(request));
         result.map_err(|error| to_connection_error(&error))
     }
 }

@@ -16,7 +16,7 @@ use fen_messages::{fill, message};
 use fen_terms::Day;
 use fen_workflows::customer;
 use fen_workflows::description::displayed_descriptions;
-use fen_workflows::files::{PaymentFiles, payment_narrative};
+use fen_workflows::files::{RemittanceStore, payment_narrative};
 use fen_workflows::formatting::{format_id, format_money, is_first_posting_of_loan_event};
 use fen_workflows::language::format_day;
 use fen_workflows::language::spell_amount;
@@ -76,7 +76,7 @@ impl DocumentSource<'_> {
         document.add_summary_field(texts.from, self.format_party(from));
         document.add_summary_field(texts.to, self.format_party(to));
         let purpose = displayed_descriptions(self.customers, &[transfer]).pop().flatten().or_else(|| {
-            let mut texts = PaymentFiles::new(self.connection, self.payment_files_dir?).remittance_store();
+            let mut texts = RemittanceStore::new(self.customers);
             payment_narrative(texts.remittance_for_payment(&transfer), !is_by_customer)
         });
         if let Some(purpose) = purpose {

@@ -15,7 +15,7 @@ use fen_terms::Day;
 use fen_terms::shown::{currency, money, unsigned_money};
 use fen_workflows::customer;
 use fen_workflows::description::displayed_descriptions;
-use fen_workflows::files::{PaymentFiles, payment_narrative};
+use fen_workflows::files::{RemittanceStore, payment_narrative};
 use fen_workflows::language::format_day;
 use fen_workflows::language::localize_term;
 use std::collections::{BTreeSet, HashMap};
@@ -165,9 +165,7 @@ impl DocumentSource<'_> {
         named: &mut BTreeSet<u64>,
     ) -> Vec<String> {
         let labels = DocumentLabels::of(self.language);
-        let mut remittance_texts = self
-            .payment_files_dir
-            .map(|directory| PaymentFiles::new(self.connection, directory).remittance_store());
+        let mut remittance_texts = RemittanceStore::new(self.customers);
         let transfers: Vec<Transfer> = lines.iter().map(|line| line.transfer).collect();
         let descriptions = displayed_descriptions(self.customers, &transfers);
         let counterparties: BTreeSet<u64> = lines
@@ -188,9 +186,7 @@ impl DocumentSource<'_> {
         let own: Vec<Account> = own.into_iter().flatten().collect();
         let text = |(index, line): (usize, &&StatementLine)| {
             let transfer = &line.transfer;
-            let info = remittance_texts
-                .as_mut()
-                .and_then(|remittance_texts| remittance_texts.remittance_for_statement_line(line));
+            let info = remittance_texts.remittance_for_statement_line(line);
             let details = info.as_ref().map_or_default(|info| info.payer_texts.details.clone());
             let mandate =
                 (!details.mandate_id.is_empty()).then(|| fill!(labels.mandate, mandate = details.mandate_id));

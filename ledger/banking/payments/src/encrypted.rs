@@ -2,7 +2,7 @@
 //!
 //! `encryption.toml`, stored next to the payment files, names the key source, so every command that reads
 //! them finds the key without configuration. The parts with personal data are encrypted: the copy of a file,
-//! its parse cache, and the payers' remittance texts. Outcomes are plaintext, because they contain only amounts
+//! its parse cache, and the staged remittance texts. Outcomes are plaintext, because they contain only amounts
 //! and statuses.
 //!
 //! **Invariants.** The key itself is never written here. Plaintext files remain readable. New files are
@@ -14,7 +14,7 @@ use fen_encryption::{EncryptedWriter, FileContentReader, Keys};
 use serde::Deserialize;
 use std::collections::HashMap;
 use std::fs::{self, File};
-use std::io::{self, BufWriter, Read as _, Write};
+use std::io::{self, BufWriter, Write};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -25,7 +25,7 @@ const KEY_SETTINGS_FILE: &str = "encryption.toml";
 pub(crate) const UPLOADS_DIR: &str = "uploads";
 
 /// The parts of a payment file's directory that are encrypted.
-const ENCRYPTED_FILE_NAMES: [&str; 5] = ["file", "extract", "texts", "texts.index", "payments.index"];
+const ENCRYPTED_FILE_NAMES: [&str; 4] = ["file", "extract", "texts", "payments.index"];
 
 /// The source of the key: a file, or a command that prints it.
 #[derive(Clone, PartialEq, Eq, Debug, Deserialize)]
@@ -139,31 +139,15 @@ impl Write for StorePartWriter {
     }
 }
 
-/// Atomically rewrites a part under the newest key, with a range of bytes overwritten by zeros.
-fn rewrite_with_zeroed_range(path: &Path, keys: Arc<Keys>, (offset, size): (u64, u64)) -> io::Result<()> {
+/// Atomically rewrites a part under the newest key.
+fn rewrite(path: &Path, keys: Arc<Keys>) -> io::Result<()> {
     let temp_path = path.with_extension("draft");
     let mut reader = read(path)?;
     let mut writer = EncryptedWriter::new(BufWriter::new(File::create(&temp_path)?), keys)?;
-    io::copy(&mut reader.by_ref().take(offset), &mut writer)?;
-    let skipped = io::copy(&mut reader.by_ref().take(size), &mut io::sink())?;
-    io::copy(&mut io::repeat(0).take(skipped), &mut writer)?;
     io::copy(&mut reader, &mut writer)?;
     writer.finish()?.into_inner().map_err(io::IntoInnerError::into_error)?.sync_all()?;
     fs::rename(&temp_path, path)?;
     File::open(path.parent().unwrap_or(Path::new("")))?.sync_all()
-}
-
-/// Overwrites a range of bytes in a part so that they can no longer be read.
-pub(crate) fn erase_range(path: &Path, offset: u64, size: u64) -> io::Result<()> {
-    use std::os::unix::fs::FileExt as _;
-    let file = File::options().read(true).write(true).open(path)?;
-    if fen_encryption::chunked::is_encrypted(&file)? {
-        let keys = load_keys(root_directory(path), false)?;
-        let keys = keys.ok_or_else(|| io::Error::other("the file is encrypted, but no key is configured"))?;
-        return rewrite_with_zeroed_range(path, keys, (offset, size));
-    }
-    file.write_all_at(&vec![0; usize::try_from(size).map_err(io::Error::other)?], offset)?;
-    file.sync_all()
 }
 
 /// Encrypts all existing and future payment files in a directory under this key. A repeated call resumes the
@@ -195,7 +179,7 @@ pub fn encrypt_all(files: &Path, source: &KeySource) -> io::Result<(u64, u64)> {
         for part in parts {
             has_parts = true;
             if !open(&part)?.is_under_newest_key()? {
-                rewrite_with_zeroed_range(&part, keys.clone(), (0, 0))?;
+                rewrite(&part, keys.clone())?;
                 was_rewritten = true;
             }
         }

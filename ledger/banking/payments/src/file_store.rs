@@ -12,25 +12,25 @@ pub use crate::submission::{FileInspection, Submission};
 pub use inspection::{inspect_file, new_payments_content_hash};
 
 use crate::booking_dates::LateSubmission;
-use crate::ids::FileIds;
-use crate::item::{ControlSum, PaymentItem};
+use crate::encrypted;
+use crate::ids::{FileIds, INITIATING_PARTY};
+use crate::item::ControlSum;
 use crate::item_outcomes::RECORD_BYTES;
-use crate::ledger::{LedgerError, PaymentLedger, known_accounts};
+use crate::ledger::{PaymentLedger, known_accounts};
 use crate::reason::FileError;
 use crate::rules::PaymentFileRules;
 use crate::run::RunError;
-use crate::texts::{
-    self, ErasedPayment, RegistrationSummary, RemittanceNodes, RemittanceStore, erase_texts_on_nodes,
-};
+use crate::texts::{self, STAGED_FILE, StagedTexts};
 use data_encoding::HEXLOWER;
 use draft::{write_file_durably, write_staging_directory};
 use fen_book::Amount;
-use fen_book::payment_files::{BatchEntry, BatchFile};
+use fen_book::payment_files::{BatchAcceptanceMode, BatchEntry, BatchFile};
+use fen_customers::CustomerFile;
 use inspection::LedgerQueries;
+use std::collections::HashSet;
 use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 
 /// Name of the file that lists the ids shared by several items.
 const REPEATED_IDS_FILE: &str = "twice";
@@ -161,81 +161,66 @@ impl FileStore {
             .map_err(io_error_at(&self.directory))
     }
 
-    /// Returns the store's root directory.
-    pub(crate) fn directory(&self) -> &Path {
-        &self.directory
-    }
-
     /// Returns a path in the store for a file that is still being written.
     pub(crate) fn draft_path(&self, name: &str) -> Result<PathBuf, FileStoreError> {
         fs::create_dir_all(&self.directory).map_err(io_error_at(&self.directory))?;
         Ok(self.directory.join(name))
     }
 
-    /// Replicates the payer texts of standing instructions to all cluster nodes. Returns the nodes that did
-    /// not accept them.
+    /// Moves the staged texts of all files into the customer file: those of an earlier release, and those whose
+    /// submission was interrupted.
     ///
     /// # Errors
-    /// Same as [`StoredFile::replicate_remittance_texts`].
-    pub fn replicate_instruction_texts(
+    /// Returns the first error, after it has tried every file. A retry resumes.
+    pub fn store_all_texts(
         &self,
-        given: &RegistrationSummary,
-        nodes: &dyn RemittanceNodes,
-    ) -> Result<Vec<String>, RunError> {
-        let Some((directory, key)) = &given.remittance_location else { return Ok(Vec::new()) };
-        Ok(texts::replicate_texts(directory, *key, nodes).map_err(io_error_at(directory))??)
-    }
-
-    /// Erases the texts of a standing instruction, locally and on the nodes. Returns the unreachable nodes
-    /// and whether any text existed. The texts of payments that the instruction made are erased with their
-    /// files.
-    ///
-    /// # Errors
-    /// Returns an error if an I/O operation fails or no node is reachable.
-    pub fn erase_instruction(
-        &self,
-        name: &str,
-        includes_block: bool,
-        nodes: Option<&Arc<dyn RemittanceNodes>>,
-    ) -> Result<(Vec<String>, bool), RunError> {
-        let item = PaymentItem { end_to_end_id: name.to_owned(), ..PaymentItem::default() };
-        let payment = |ids: FileIds| ErasedPayment::exactly(ids.item_id(&item, 0), includes_block);
-        let (mut missing, mut existed) = (Vec::new(), false);
-        for (key, directory) in
-            self.payment_file_directories().filter(|(key, _)| texts::is_instruction_key(*key))
-        {
-            let names = FileIds::from_key(key);
-            existed |= texts::erase_payment_texts(&directory, names, payment(names))
-                .map_err(io_error_at(&directory))?;
-        }
-        let Some(nodes) = nodes else { return Ok((missing, existed)) };
-        let (keys, unconfirmed_nodes) = nodes.list_file_keys_for_erasure().map_err(LedgerError::from)?;
-        missing.extend(unconfirmed_nodes);
-        for key in keys.into_iter().filter(|key| texts::is_instruction_key(*key)) {
-            let names = FileIds::from_key(key);
-            let (unreachable_nodes, existed_on_nodes) =
-                erase_texts_on_nodes(nodes, names, Some(payment(names)))?;
-            missing.extend(unreachable_nodes);
-            existed |= existed_on_nodes;
-        }
-        missing.sort_unstable();
-        missing.dedup();
-        Ok((missing, existed))
-    }
-
-    /// Lists the subdirectories whose names start with a file key.
-    fn payment_file_directories(&self) -> impl Iterator<Item = (u128, PathBuf)> {
+        books: &dyn PaymentLedger,
+        customers: &dyn CustomerFile,
+    ) -> Result<(), RunError> {
         let directories =
             fs::read_dir(&self.directory).into_iter().flatten().flatten().map(|entry| entry.path());
-        directories.filter_map(|directory| {
-            let (key, _) = directory.file_name()?.to_str()?.split_once('-')?;
-            Some((u128::from_str_radix(key, 16).ok()?, directory))
-        })
+        let staged = directories.filter(|directory| directory.join(STAGED_FILE).exists());
+        let (mut result, mut files) = (Ok(()), HashSet::new());
+        for directory in staged {
+            let name = directory.file_name().and_then(|name| name.to_str()?.split_once('-'));
+            match name.and_then(|(key, _)| u128::from_str_radix(key, 16).ok()) {
+                Some(key) if texts::is_instruction_key(key) => {
+                    let staged = encrypted::read(&directory.join(STAGED_FILE))?;
+                    texts::store_instruction_texts(customers, staged)?;
+                    fs::remove_dir_all(&directory)?;
+                }
+                Some(_) => drop(files.insert(directory)),
+                None => {}
+            }
+        }
+        // A directory can also belong to a file that the registry has rejected, or to another ledger.
+        for BatchEntry { file, .. } in if files.is_empty() { Vec::new() } else { books.batches(None)? } {
+            if files.contains(&self.directory_of(file.key, &file.content)) {
+                result = result.and(self.store_texts(&file, customers));
+            }
+        }
+        result
     }
 
-    /// Returns the payer texts of the stored files.
-    pub fn payer_texts(&self) -> RemittanceStore {
-        RemittanceStore::new(self.payment_file_directories().collect())
+    /// Moves the staged texts of a registered file into the customer file, if there are any.
+    ///
+    /// # Errors
+    /// Returns an error if they cannot be read or a request fails. They then stay staged.
+    pub fn store_texts(&self, file: &BatchFile, customers: &dyn CustomerFile) -> Result<(), RunError> {
+        let directory = self.directory_of(file.key, &file.content);
+        let staged = match encrypted::read(&directory.join(STAGED_FILE)) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
+            opened => opened?,
+        };
+        let texts = StagedTexts {
+            key: file.key,
+            has_loans: directory.join(texts::HAS_LOANS_MARKER_FILE).exists(),
+            is_held: file.acceptance == BatchAcceptanceMode::Held,
+            is_of_instructions: file.initiator == INITIATING_PARTY,
+        };
+        texts.store(customers, staged)?;
+        // Releases up to 0.4.0 wrote the first two.
+        Ok(remove_parts(&directory, &["texts.index", "texts.shared", STAGED_FILE])?)
     }
 
     pub(crate) fn directory_of(&self, key: u128, content: &[u8; 32]) -> PathBuf {
@@ -271,6 +256,17 @@ impl FileStore {
         let directory = self.directory_of(file.key, &file.content);
         fs::remove_dir_all(&directory).map_err(io_error_at(&directory))
     }
+}
+
+/// Durably removes those of a file's parts that exist.
+fn remove_parts(directory: &Path, names: &[&str]) -> Result<(), FileStoreError> {
+    for path in names.iter().map(|name| directory.join(name)) {
+        match fs::remove_file(&path) {
+            Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(io_error_at(&path)(error)),
+            Ok(()) | Err(_) => {}
+        }
+    }
+    File::open(directory).and_then(|directory| directory.sync_all()).map_err(io_error_at(directory))
 }
 
 pub(crate) fn has_outcomes(directory: &Path, entry: &BatchEntry) -> Result<bool, FileStoreError> {

@@ -42,15 +42,12 @@ impl StoreFormat {
 mod tests {
     use super::*;
     use crate::extract::ParseCacheWriter;
-    use crate::ids::FileIds;
     use crate::item::ItemSource as _;
     use crate::item_outcomes::OutcomeFile;
     use crate::open::open;
     use crate::outcome::{ItemOutcome, ItemStatus};
     use crate::reason::Reason;
     use crate::rules::PaymentFileRules;
-    use crate::texts;
-    use fen_book::payment_files::BatchAcceptanceMode;
     use fen_book::{CreateTransferStatus, Timestamp};
 
     const SAMPLE_CSV: &str = "id,act,debit_account,credit_account,loan_id,amount,currency,on,periods,daily_rate,first_due_on\n\
@@ -62,7 +59,6 @@ mod tests {
     #[test]
     fn store_encodings_are_stable_per_version() {
         let dir = tempfile::tempdir().unwrap();
-        let [written, index] = texts::FILE_NAMES.map(|name| dir.path().join(name));
         let (mut extract, mut payer_texts, rules) = (Vec::new(), Vec::new(), PaymentFileRules::default());
         let mut source = ParseCacheWriter::new(
             open(SAMPLE_CSV.as_bytes(), &rules).unwrap(),
@@ -71,8 +67,6 @@ mod tests {
         );
         while source.next_element().unwrap().is_some() {}
         source.finish().unwrap();
-        std::fs::write(&written, payer_texts).unwrap();
-        texts::build_text_index(dir.path(), FileIds::new("bank", "M-1"), BatchAcceptanceMode::Items).unwrap();
 
         let outcomes = dir.path().join("outcomes");
         let mut spool = OutcomeFile::open(&outcomes).unwrap();
@@ -97,7 +91,7 @@ mod tests {
         check_format("extract", PARSE_CACHE_FORMAT.version, &[&extract]);
         // The first release wrote the same encoding without a header.
         check_format("extract", 1, &[&extract[HEADER_BYTES..]]);
-        check_format("texts", TEXT_STORE_FORMAT.version, &[&read(&written), &read(&index)]);
+        check_format("staged-texts", TEXT_STORE_FORMAT.version, &[&payer_texts]);
         check_format("outcomes", 0, &[&read(&outcomes)]);
     }
 }

@@ -78,7 +78,7 @@ pub struct Party {
     pub account: String,
 }
 
-/// The free text that the payer supplied with a payment. Never stored in the ledger; see [`crate::texts`].
+/// The free text that the payer supplied with a payment. See [`crate::texts`].
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub struct PayerTexts {
     /// The debtor, if the block does not specify one.

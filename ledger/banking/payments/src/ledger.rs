@@ -18,7 +18,6 @@ use fen_connection::report_query;
 use fen_json::loan_reply::LoanResponse;
 use fen_ledger::{Body, LoanCommand, LoanNumber, LoanReply, ProductNumber};
 use std::collections::HashSet;
-use std::io;
 use std::ops::Deref;
 
 /// An error from a request to the ledger.
@@ -33,9 +32,6 @@ pub enum LedgerError {
     /// The response is of another kind than the request.
     #[error("the ledger's response does not match the request")]
     UnexpectedResponse,
-    /// The nodes' copy of a file's remittance texts cannot be read.
-    #[error("{0}")]
-    ReadTexts(io::Error),
 }
 
 impl From<fen_connection::ConnectionError> for LedgerError {

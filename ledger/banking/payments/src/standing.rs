@@ -1,8 +1,8 @@
 //! Standing instructions. They are created from the items of a file, and each date on which some are due
 //! produces its own payment file.
 //!
-//! An instruction's remittance text is stored outside the ledger (`texts/instructions.rs`) and is copied into the
-//! texts of each day's file.
+//! An instruction's remittance text is stored in the customer file (`texts.rs`), and is copied into the texts of each
+//! day's file.
 //!
 //! A day is first started in the registry, which fixes the set of instructions due on it. Its file is then
 //! generated from the registry and entered like any other. If interrupted between these steps, the same call
@@ -13,7 +13,7 @@
 
 use crate::file_store::{FileStore, FileStoreError, Submission};
 use crate::ids::{FileIds, INITIATING_PARTY};
-use crate::item::{AMOUNT_DUE_SENTINEL, FileElement, ItemOperation, PayerTexts, PaymentItem};
+use crate::item::{AMOUNT_DUE_SENTINEL, FileElement, ItemOperation, PaymentItem};
 use crate::ledger::PaymentLedger;
 use crate::normalize_id::normalize_id;
 use crate::open::open;
@@ -21,11 +21,11 @@ use crate::preview::check_parties;
 use crate::reason::{FileError, ItemError, Reason};
 use crate::rules::PaymentFileRules;
 use crate::run::RunError;
-pub use crate::texts::RegistrationSummary;
-use crate::texts::{InstructionTextWriter, RemittanceStore};
+use crate::texts::{RecordWriter, store_instruction_texts};
 use crate::values::{currency_code, format_id, format_money};
 use fen_book::payment_files::{BatchFile, BatchOperation, BatchStatus, Instruction, InstructionFilter};
 use fen_book::{AccountId, Amount, BusinessDate, LedgerCode, LoanNumber};
+use fen_customers::CustomerFile;
 use fen_terms::{Day, Period};
 use serde_json::json;
 use std::collections::HashMap;
@@ -43,6 +43,17 @@ pub struct Recurrence {
     pub end_date: Option<Day>,
     /// The user who creates the instructions.
     pub created_by: String,
+}
+
+/// The result of registering a file of instructions.
+#[derive(Clone, Default, PartialEq, Eq, Debug)]
+pub struct RegistrationSummary {
+    /// The number of instructions created.
+    pub created: u64,
+    /// The number of instructions that already existed.
+    pub existing: u64,
+    /// The names of the rejected instructions, each with the reason.
+    pub rejected: Vec<(String, String)>,
 }
 
 /// The reason why an item cannot be a standing instruction.
@@ -69,8 +80,6 @@ pub struct StandingInstructions<'a> {
     pub books: &'a dyn PaymentLedger,
     /// The store of each day's file.
     pub file_store: &'a FileStore,
-    /// The instructions' remittance texts.
-    pub remittance_store: &'a mut RemittanceStore,
     /// The rules for reading and executing files.
     pub rules: &'a PaymentFileRules,
     /// The business date.
@@ -83,11 +92,15 @@ impl StandingInstructions<'_> {
     ///
     /// # Errors
     /// See [`RunError`]. Repeating the call resumes the work.
-    pub fn register(&mut self, file: File, recurrence: &Recurrence) -> Result<RegistrationSummary, RunError> {
-        let Self { books, file_store, rules, today, .. } = *self;
+    pub fn register(
+        &self,
+        file: File,
+        recurrence: &Recurrence,
+        customers: &dyn CustomerFile,
+    ) -> Result<RegistrationSummary, RunError> {
+        let Self { books, rules, today, .. } = *self;
         let mut source = open(BufReader::new(file), rules)?;
-        let (mut summary, mut text_writer) =
-            (RegistrationSummary::default(), InstructionTextWriter::begin(file_store.directory())?);
+        let (mut summary, mut text_writer) = (RegistrationSummary::default(), RecordWriter::new(Vec::new()));
         let existing = books.standing_instructions(InstructionFilter::All)?.found.into_iter();
         let mut existing: HashMap<String, Vec<Instruction>> =
             existing.fold(HashMap::new(), |mut existing, instruction| {
@@ -133,13 +146,12 @@ impl StandingInstructions<'_> {
                 continue;
             }
             // If an earlier call was interrupted before storing the texts, this call stores them.
-            let is_stored = status == BatchStatus::Exists
-                && self.remittance_store.remittance_for_instruction(name).is_some();
-            if item.payer_texts.is_some() && !is_stored {
-                text_writer.append(&element, format)?;
+            if item.payer_texts.is_some() {
+                let named = PaymentItem { end_to_end_id: name.to_owned(), ..item.clone() };
+                text_writer.append(&FileElement::Item(named), format)?;
             }
         }
-        summary.remittance_location = text_writer.finish()?;
+        store_instruction_texts(customers, &text_writer.finish()?[..])?;
         Ok(summary)
     }
 
@@ -148,7 +160,7 @@ impl StandingInstructions<'_> {
     ///
     /// # Errors
     /// See [`RunError`]. Repeating the call resumes the work.
-    pub fn register_due_files(&mut self) -> Result<Option<Day>, RunError> {
+    pub fn register_due_files(&self) -> Result<Option<Day>, RunError> {
         let Self { books, today, .. } = *self;
         loop {
             let current = books.standing_instructions(InstructionFilter::OfDay)?;
@@ -163,7 +175,7 @@ impl StandingInstructions<'_> {
     }
 
     /// Generates and enters one day's file, unless it is already stored locally or has finished.
-    fn register_file_for_day(&mut self, day: Day, due_instructions: &[Instruction]) -> Result<(), RunError> {
+    fn register_file_for_day(&self, day: Day, due_instructions: &[Instruction]) -> Result<(), RunError> {
         let Self { books, file_store, rules, .. } = *self;
         let message_id = message_id_of_day(day);
         let key = FileIds::new(INITIATING_PARTY, &message_id).key();
@@ -187,10 +199,6 @@ impl StandingInstructions<'_> {
         std::fs::remove_file(&path).map_err(disk_error)?;
         // No instruction that needs approval was accepted, so the day's total needs none either.
         let file = BatchFile { needs_release: false, ..inspection?.registry_record };
-        let mut texts = |item: &PaymentItem| -> Option<PayerTexts> {
-            Some(self.remittance_store.remittance_for_instruction(item.id_in_file()?)?.payer_texts)
-        };
-        file_store.open_stored(&file)?.rewrite_remittance_texts(file.acceptance, &mut texts)?;
         let reply = books.registry(&BatchOperation::Enter(Box::new(file)))?;
         let status = reply.outcome.status;
         if matches!(status, BatchStatus::Created | BatchStatus::Exists) {

@@ -426,7 +426,11 @@ fn collection_under_an_earlier_days_id_has_its_remittance_text() {
         value_on: booked_on,
         balances: fen_book::Balances::default(),
     };
-    let texts = bank.store().payer_texts().remittance_for_statement_line(&line);
+    let directory = tempfile::tempdir().unwrap();
+    let customers = fen_customers::CustomerStore::new(directory.path(), 0);
+    bank.store().store_texts(&bank.entry().file, &customers).unwrap();
+    let texts =
+        fen_payments::texts::RemittanceStore::new(Some(&customers)).remittance_for_statement_line(&line);
     assert_eq!(texts.unwrap().end_to_end_id, "C-1");
 }
 

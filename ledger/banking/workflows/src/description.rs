@@ -1,7 +1,7 @@
 //! Payment descriptions: their lookup for display, and their storage in an embedded ledger, whose customer file is outside
 //! its log. A cluster stores a description in its transfer's log entry instead.
 
-use fen_book::{CreateTransferStatus as Status, TimestampedStatus, Transfer, TransferId};
+use fen_book::{CreateTransferStatus as Status, TimestampedStatus, Transfer};
 use fen_connection::{Connection, ConnectionError};
 use fen_customers::{
     CustomerFile, CustomerStore, EntryKind, build_payment_purpose_entry, description_keys,
@@ -10,19 +10,14 @@ use fen_customers::{
 use fen_json::descriptions::Description;
 use std::collections::BTreeMap;
 
-/// Returns each transfer's description for display. A post or a void without one has that of its reservation. Without the
-/// customer file or the right to read it, a statement has no descriptions but is still correct.
+/// Returns each transfer's description for display. Without the customer file or the right to read it, a statement has
+/// no descriptions but is still correct.
 pub fn displayed_descriptions(
     file: Option<&dyn CustomerFile>,
     transfers: &[Transfer],
 ) -> Vec<Option<String>> {
-    let origin = |one: &Transfer| fen_book::mark::payment_id_of(one).unwrap_or(one.pending_id);
-    let ids = transfers.iter().flat_map(|one| [one.id, origin(one)]).filter(|id| !id.is_zero());
-    let ids: Vec<u128> = ids.map(TransferId::get).collect();
-    let mut texts = file.and_then(|file| file.lookup_descriptions(&ids).ok()).unwrap_or_default().into_iter();
-    let mut next_text = |id: TransferId| if id.is_zero() { None } else { texts.next().flatten() };
-    // Not `or_else`: both texts must be consumed, or later transfers would get the wrong ones.
-    transfers.iter().map(|one| next_text(one.id).or(next_text(origin(one)))).collect()
+    let found = file.and_then(|file| file.lookup_displayed_descriptions(transfers).ok());
+    found.unwrap_or_else(|| vec![None; transfers.len()])
 }
 
 /// Creates transfers, and stores the descriptions of those that are created. After a crash between the two steps, a retry

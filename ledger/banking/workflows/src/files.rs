@@ -1,8 +1,8 @@
 //! The payment file workflow: check, submit, maker-checker approval, execute, report and erase.
 //!
 //! Processing resumes where it stopped, however often it is requested. The ledger records what has been
-//! executed. The file's content is stored next to the ledger, and its remittance texts also on the nodes of a
-//! cluster. **Limits.** One submission at a time per process, because the directory holds a single draft.
+//! executed. The file's content is stored next to the ledger, and its remittance texts in the customer
+//! file. **Limits.** One submission at a time per process, because the directory holds a single draft.
 
 mod check;
 mod error;
@@ -19,15 +19,18 @@ pub use check::{FileCheckResult, check_offline};
 pub use error::PaymentFilesError;
 pub use execute::{DuePaymentWork, is_runnable};
 pub use fen_payments::standing::{Recurrence, RegistrationSummary};
+pub use fen_payments::texts::RemittanceStore;
 pub use parties::{FileParties, PartyTotal};
 pub use payee_names::{NAMED_PAYEES_MAX, NamedPayees, named_payees};
 pub use report::{ReportFormat, utc_now};
 pub use submit::{DuplicatePolicy, FileSubmission, SubmittedFile};
 pub use suspense::{Clue, Receipt};
-pub use texts::{EraseRemittanceTextsResult, payment_narrative, to_narrative, to_single_line};
+pub use texts::{
+    EraseRemittanceTextsResult, RetainedPayments, payment_narrative, to_narrative, to_single_line,
+};
 
 use fen_book::payment_files::{BatchEntry, BatchFile, BatchOperation, BatchProgress, BatchStatus};
-use fen_connection::{ConnectionError, RemittanceNodes};
+use fen_connection::ConnectionError;
 use fen_customers::CustomerFile;
 use fen_ledger::statement::LINES_MAX;
 use fen_ledger::{AccountId, BusinessDate, Direction, Period, StatementLine, StatementQuery};
@@ -43,9 +46,7 @@ use std::sync::Arc;
 pub struct PaymentFiles<'b> {
     ledger: ConnectedLedger<&'b (dyn fen_connection::Connection + 'b)>,
     store: FileStore,
-    /// The cluster nodes that store remittance texts.
-    remittance_nodes: Option<Arc<dyn RemittanceNodes>>,
-    /// The customers, whose names and telephone numbers identify receipts.
+    /// Stores the remittance texts. Its names and telephone numbers also identify receipts.
     customers: Option<Arc<dyn CustomerFile>>,
     on_progress: Option<&'b dyn Fn(FileProgressEvent<'_>)>,
 }
@@ -57,8 +58,8 @@ pub enum FileProgressEvent<'s> {
     BytesRead(u64),
     /// The file that is being executed, and its progress so far.
     Progress(&'s BatchFile, &'s BatchProgress),
-    /// The remittance texts are missing on some nodes. Lists those nodes and the reasons.
-    NotReplicated(&'s str),
+    /// The remittance texts are not in the customer file yet, for this reason.
+    TextsNotStored(&'s str),
 }
 
 /// Returns the current date and minute in the time zone of `rules`.
@@ -72,7 +73,6 @@ impl<'b> PaymentFiles<'b> {
         Self {
             ledger: ConnectedLedger(books),
             store: FileStore::new(dir),
-            remittance_nodes: books.remittance_nodes(),
             customers: None,
             on_progress: None,
         }
@@ -84,7 +84,7 @@ impl<'b> PaymentFiles<'b> {
         Self { on_progress: Some(on_progress), ..self }
     }
 
-    /// Sets the customer file. Without one, receipts are matched by their references only.
+    /// Sets the customer file. Without one, files are executed but their remittance texts stay staged.
     #[must_use]
     pub fn with_customers(self, customers: Option<Arc<dyn CustomerFile>>) -> Self {
         Self { customers, ..self }

@@ -17,7 +17,7 @@ use fen_workflows::files::EraseRemittanceTextsResult;
   fen batch erase SALARIES-2026-03 --item E2E-77 --data ./books
 
 Also deletes the stored copy of the payment file. Statements then show its payments without these texts; `fen batch result` still shows all
-results. The payments themselves stay in the ledger, which never stored the texts. On a cluster, also run this on the machine that submitted the file.")]
+results. The payments themselves stay in the ledger. On a cluster, also run this on the machine that submitted the file, for its copy.")]
 pub(super) struct Arguments {
     /// The file's message id.
     message_id: String,
@@ -65,11 +65,6 @@ pub(super) fn print_erasure_result(
     not_found_message: &str,
     json: bool,
 ) -> Result<Exit, Failure> {
-    if !erased.unerased_nodes.is_empty() {
-        let missing = erased.unerased_nodes.join("; ");
-        return Err(Failure::unreachable(translate!("cli-batch-not-erased-on-every-node", missing))
-            .with_help(text!("cli-batch-repeat-erasure-when-nodes-return")));
-    }
     let text = match (json, erased.had_texts) {
         (true, _) => format!("{}\n", serde_json::json!({field: name, "erased": erased.had_texts})),
         (false, true) => translate_line!("cli-batch-erased"),

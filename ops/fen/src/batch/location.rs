@@ -1,6 +1,6 @@
 //! The destination of a file: the ledger that receives its items, and the directory in which it is stored.
 
-use crate::books::{LedgerArguments, connect_for_long_job};
+use crate::books::{LedgerArguments, connect_for_long_job, connect_to_cluster};
 use crate::errors::{open, open_existing};
 use crate::exit::Failure;
 use crate::print::shell_quote;
@@ -8,7 +8,6 @@ use clap::Args;
 use fen_connection::Connection;
 use fen_customers::{CustomerFile, CustomerStore};
 use fen_ledger::Ledger;
-use fen_payments::texts::RemittanceStore;
 use fen_workflows::files;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -33,21 +32,12 @@ pub(crate) struct PaymentFilesLocation {
 pub(crate) struct LedgerWithPaymentFiles {
     pub(crate) ledger: Arc<dyn Connection>,
     directory: PathBuf,
-    customers: Option<Arc<dyn CustomerFile>>,
+    pub(crate) customers: Arc<dyn CustomerFile>,
     /// The command-line arguments that identify the ledger, for commands printed for copy and paste.
     pub(crate) ledger_cli_arguments: String,
 }
 
 impl LedgerWithPaymentFiles {
-    /// Pairs a ledger with the payment files in its data directory, or in the default directory.
-    pub(crate) fn with_default_directory(ledger: Arc<dyn Connection>, data: Option<&Path>) -> Self {
-        let directory = data.map_or_else(
-            || PathBuf::from(DEFAULT_PAYMENT_FILES_DIR),
-            |data| data.join(DEFAULT_PAYMENT_FILES_DIR),
-        );
-        Self { ledger, directory, customers: None, ledger_cli_arguments: String::new() }
-    }
-
     /// Returns the directory of payment files.
     pub(crate) fn directory(&self) -> &Path {
         &self.directory
@@ -55,18 +45,14 @@ impl LedgerWithPaymentFiles {
 
     /// Returns the interface for operations on the payment files.
     pub(crate) fn payment_files(&self) -> files::PaymentFiles<'_> {
-        files::PaymentFiles::new(&*self.ledger, &self.directory).with_customers(self.customers.clone())
+        files::PaymentFiles::new(&*self.ledger, &self.directory).with_customers(Some(self.customers.clone()))
     }
 }
 
 impl LedgerArguments {
-    /// Opens an existing ledger and the payer-supplied texts of its payment files.
-    pub(crate) fn open_with_remittance_store(
-        &self,
-    ) -> Result<(Arc<dyn Connection>, RemittanceStore), Failure> {
-        let bank = LedgerWithPaymentFiles::with_default_directory(self.open()?, self.data_directory());
-        let texts = bank.payment_files().remittance_store();
-        Ok((bank.ledger, texts))
+    /// Opens an existing ledger with its customer file and its default directory of payment files, for a short command.
+    pub(crate) fn open_with_texts(&self) -> Result<LedgerWithPaymentFiles, Failure> {
+        PaymentFilesLocation::from(self.clone()).connect(open_existing, false)
     }
 
     /// Opens an existing ledger with its payment files.
@@ -92,12 +78,12 @@ impl PaymentFilesLocation {
 
     /// Opens the ledger, creating its data directory if necessary.
     pub(crate) fn open(&self) -> Result<LedgerWithPaymentFiles, Failure> {
-        self.connect(open)
+        self.connect(open, true)
     }
 
     /// Opens an existing ledger.
     pub(crate) fn open_existing(&self) -> Result<LedgerWithPaymentFiles, Failure> {
-        self.connect(open_existing)
+        self.connect(open_existing, true)
     }
 
     /// Returns the data directory of an embedded ledger.
@@ -114,26 +100,41 @@ impl PaymentFilesLocation {
     fn connect(
         &self,
         open: impl FnOnce(&Path) -> Result<Ledger, Failure>,
+        is_long_job: bool,
     ) -> Result<LedgerWithPaymentFiles, Failure> {
         let (books, customers): (Arc<dyn Connection>, Arc<dyn CustomerFile>) = match self.at.location() {
             crate::books::LedgerLocation::Directory(data) => {
                 (Arc::new(open(data)?), Arc::new(CustomerStore::new(data.join(CUSTOMER_FILE_DIR), 0)))
             }
             crate::books::LedgerLocation::Cluster(connect) => {
-                let cluster = Arc::new(connect_for_long_job(&connect)?.with_sequential_commands());
+                let cluster = Arc::new(if is_long_job {
+                    connect_for_long_job(&connect)?.with_sequential_commands()
+                } else {
+                    connect_to_cluster(&connect)?
+                });
                 (cluster.clone(), cluster)
             }
         };
-        let default_bank = LedgerWithPaymentFiles::with_default_directory(books, self.at.data_directory());
+        let default_directory =
+            self.at.data_directory().unwrap_or(Path::new("")).join(DEFAULT_PAYMENT_FILES_DIR);
         let files_argument = self
             .files
             .as_ref()
             .map(|files| format!(" --files {}", shell_quote(&files.display().to_string())));
-        Ok(LedgerWithPaymentFiles {
-            directory: self.files.clone().unwrap_or(default_bank.directory),
+        let bank = LedgerWithPaymentFiles {
+            directory: self.files.clone().unwrap_or(default_directory),
             ledger_cli_arguments: self.at.to_shell_arguments() + &files_argument.unwrap_or_default(),
-            ledger: default_bank.ledger,
-            customers: Some(customers),
-        })
+            ledger: books,
+            customers,
+        };
+        store_staged_texts(&bank.payment_files());
+        Ok(bank)
+    }
+}
+
+/// Moves the texts that an earlier release or an interrupted command has left in a directory into the customer file.
+pub(crate) fn store_staged_texts(files: &files::PaymentFiles<'_>) {
+    if let Some(error) = files.store_all_texts().err().filter(|error| !error.is_permission_denied()) {
+        eprintln!("fen: {}", translate!("cli-batch-texts-were-not-stored", reason = error));
     }
 }

@@ -3,7 +3,7 @@
 
 use super::erase::print_erasure_result;
 use super::text_erasure::TextErasure;
-use super::{PaymentFilesLocation, file_failure, load_processing_rules, show_progress};
+use super::{PaymentFilesLocation, file_failure, load_processing_rules};
 use crate::argument_error::ArgumentError;
 use crate::exit::{Exit, Failure, print_result, print_stdout, print_text};
 use crate::i18n;
@@ -12,11 +12,10 @@ use crate::print::{Table, count};
 use clap::{Args, Subcommand};
 use fen_book::payment_files::Instruction;
 use fen_book::{BusinessDate, LoanNumber};
-use fen_payments::texts::RemittanceStore;
+use fen_payments::texts::{RemittanceInfo, RemittanceStore};
 use fen_payments::values::{currency_code, format_id, format_money};
 use fen_terms::{Day, Period, PeriodUnit};
-use fen_workflows::files::{FileProgressEvent, PaymentFilesError, Recurrence};
-use indicatif::ProgressBar;
+use fen_workflows::files::{PaymentFilesError, Recurrence};
 use serde_json::json;
 use std::fmt::Write as _;
 use std::path::PathBuf;
@@ -144,12 +143,21 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         StandingInstructionCommand::List { location } => {
             let bank = location.open_existing()?;
             let instructions = bank.payment_files().list_standing_instructions()?;
-            let (found, business_date, mut texts) =
-                (&instructions.found, instructions.begun, bank.payment_files().remittance_store());
+            let mut store = RemittanceStore::new(Some(&*bank.customers));
+            let texts =
+                store.remittances_of_instructions(instructions.found.iter().map(|one| one.name.as_str()));
+            store.check_readable()?;
+            let texts: Texts<'_> = instructions
+                .found
+                .iter()
+                .map(|one| one.name.as_str())
+                .zip(texts.into_iter().map(remittance_text))
+                .collect();
+            let (found, business_date) = (&instructions.found, instructions.begun);
             print_text(&if json {
-                json_lines(found, business_date, &mut texts)
+                json_lines(found, business_date, &texts)
             } else {
-                table_text(found, business_date, &mut texts)
+                table_text(found, business_date, &texts)
             })
         }
         StandingInstructionCommand::Cancel { name, by, location } => {
@@ -195,14 +203,7 @@ fn create_standing_instructions(arguments: &CreateInstructionArguments, json: bo
         end_date: arguments.until,
         created_by: arguments.by.clone(),
     };
-    let bar = ProgressBar::hidden();
-    let on_step = |step: FileProgressEvent<'_>| show_progress(&bar, step);
-    let result = bank.payment_files().with_progress_callback(&on_step).create_standing_instructions(
-        path,
-        &processing_rules,
-        &recurring,
-    );
-    bar.finish_and_clear();
+    let result = bank.payment_files().create_standing_instructions(path, &processing_rules, &recurring);
     let summary = result.map_err(|error| file_failure(path, error))?;
     let text = if json {
         let rejections: Vec<_> =
@@ -225,9 +226,12 @@ fn create_standing_instructions(arguments: &CreateInstructionArguments, json: bo
     Ok(if summary.rejected.is_empty() { Exit::Success } else { Exit::Rejected })
 }
 
+/// The remittance texts of instructions, by name.
+type Texts<'a> = std::collections::HashMap<&'a str, String>;
+
 /// Returns the payer's remittance information or reference.
-fn remittance_text(instruction: &Instruction, texts: &mut RemittanceStore) -> String {
-    let payer_texts = texts.remittance_for_instruction(&instruction.name).unwrap_or_default().payer_texts;
+fn remittance_text(info: Option<RemittanceInfo>) -> String {
+    let payer_texts = info.unwrap_or_default().payer_texts;
     if payer_texts.remittance.is_empty() { payer_texts.reference } else { payer_texts.remittance.join(" ") }
 }
 
@@ -237,7 +241,7 @@ fn format_instruction_amount(instruction: &Instruction) -> String {
         .map_or_else(|| "due".to_owned(), |amount| format_money(amount.get(), instruction.ledger.get()))
 }
 
-fn json_lines(found: &[Instruction], business_date: BusinessDate, texts: &mut RemittanceStore) -> String {
+fn json_lines(found: &[Instruction], business_date: BusinessDate, texts: &Texts<'_>) -> String {
     found.iter().fold(String::new(), |mut out, instruction| {
         let line = json!({
             "name": instruction.name,
@@ -252,14 +256,14 @@ fn json_lines(found: &[Instruction], business_date: BusinessDate, texts: &mut Re
             "next_on": instruction.next_after(business_date).map(format_date),
             "given_by": instruction.given_by,
             "cancelled_by": instruction.cancelled_by,
-            "remittance": remittance_text(instruction, texts),
+            "remittance": texts[instruction.name.as_str()],
         });
         writeln!(out, "{line}").expect("writing to a string cannot fail");
         out
     })
 }
 
-fn table_text(found: &[Instruction], business_date: BusinessDate, texts: &mut RemittanceStore) -> String {
+fn table_text(found: &[Instruction], business_date: BusinessDate, texts: &Texts<'_>) -> String {
     Table::of(found)
         .text(text!("cli-common-name"), |row| &row.name)
         .text(text!("cli-common-from"), |row| match row.debit_account_id.get() {
@@ -282,7 +286,7 @@ fn table_text(found: &[Instruction], business_date: BusinessDate, texts: &mut Re
             None if row.cancelled_by.is_empty() => translate!("cli-batch-ended"),
             None => translate!("cli-batch-cancelled"),
         })
-        .text(text!("cli-batch-for"), |row| remittance_text(row, texts))
+        .text(text!("cli-batch-for"), |row| texts[row.name.as_str()].clone())
         .text(text!("cli-batch-by"), |row| &row.given_by)
         .render_or(&translate_line!("cli-batch-there-are-no-standing-instructions"))
 }

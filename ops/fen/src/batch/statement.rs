@@ -1,7 +1,7 @@
 //! `fen batch statement`: an account's entries over a range of days, as `camt.053` or `camt.054`, from a
 //! local ledger or a cluster.
 //!
-//! Payer-supplied texts come from the locally stored files or from the cluster's nodes.
+//! Payer-supplied texts come from the customer file.
 
 use super::write_atomically;
 use crate::books::LedgerArguments;
@@ -13,6 +13,7 @@ use fen_payments::report::statement::{
     self, StatementContext, StatementError, StatementMessageType, StatementRequest,
 };
 use fen_payments::rules::PaymentFileRules;
+use fen_payments::texts::RemittanceStore;
 use fen_terms::Day;
 use fen_workflows::files::{current_local_day_and_minute, utc_now};
 use std::path::PathBuf;
@@ -27,7 +28,7 @@ const ENTRIES_PER_PAGE: u32 = 4_096;
   fen batch statement 1001 --from 2026-03-02 --format camt.054 --endpoint 127.0.0.1:7001 --certificates fen-dev
 
 For a business date that is still open, the statement has an interim balance (ITBD) instead of a closing balance (CLBD). End-to-end ids, names,
-IBANs and remittance information come from the stored payment files.")]
+IBANs and remittance information come from the payment files.")]
 pub(super) struct Arguments {
     /// The account: decimal, 0x hexadecimal or a UUID.
     account: String,
@@ -89,21 +90,25 @@ pub(super) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
     if from > today {
         return Err(Failure::rejected(translate!("cli-batch-from-has-not-come-bank-day-is", from, today)));
     }
-    let mut context = StatementContext { today, payment_details: bank.payment_files().remittance_store() };
+    let mut context =
+        StatementContext { today, payment_details: RemittanceStore::new(Some(&*bank.customers)) };
     let mut pages = |after: Option<&str>| Ok(bank.ledger.statement(request, after.map(str::to_owned))?);
     let request = StatementRequest { kind, period: (from, to), created_at: &utc_now() };
     write_atomically(arguments.out.as_deref(), |out| {
-        statement::write_with_context(out, &request, &mut context, &mut pages).map_err(|error| match error {
-            StatementError::NotFound => Failure::not_found(translate!(
-                "cli-common-account-does-not-exist",
-                account = arguments.account
-            )),
-            StatementError::Corrupt(reason) => Failure::rejected(reason),
-            StatementError::Ledger(failure) => failure,
-            StatementError::Write(error) => {
-                Failure::unreachable(translate!("cli-batch-statement-cannot-be-written", error))
-            }
-        })
+        statement::write_with_context(out, &request, &mut context, &mut pages).map_err(
+            |error| match error {
+                StatementError::NotFound => Failure::not_found(translate!(
+                    "cli-common-account-does-not-exist",
+                    account = arguments.account
+                )),
+                StatementError::Corrupt(reason) => Failure::rejected(reason),
+                StatementError::Ledger(failure) => failure,
+                StatementError::Write(error) => {
+                    Failure::unreachable(translate!("cli-batch-statement-cannot-be-written", error))
+                }
+            },
+        )?;
+        Ok(context.payment_details.check_readable()?)
     })?;
     Ok(Exit::Success)
 }

@@ -1,16 +1,17 @@
 //! The erasures of an embedded ledger's remittance texts, which are listed next to its payment files.
 
-use super::location::DEFAULT_PAYMENT_FILES_DIR;
+use super::location::{CUSTOMER_FILE_DIR, DEFAULT_PAYMENT_FILES_DIR};
 use crate::exit::{Failure, file_failure};
 use data_encoding::HEXLOWER;
 use fen_book::payment_files::BatchFile;
 use fen_connection::Connection;
-use fen_customers::ErasureList;
+use fen_customers::{CustomerStore, ErasureList};
 use fen_ledger::{Clock as _, SystemClock};
 use fen_workflows::files::{PaymentFiles, PaymentFilesError};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
+use std::sync::Arc;
 
 /// One run of `fen batch erase`, `fen batch standing erase` or `fen customer erase`.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
@@ -54,9 +55,10 @@ impl TextErasure {
     ) -> Result<usize, Failure> {
         let list = Self::list(data);
         let own = list.read().map_err(file_failure(data))?;
-        let files = PaymentFiles::new(ledger, list.0.clone());
+        let customers = Arc::new(CustomerStore::new(data.join(CUSTOMER_FILE_DIR), 0));
+        let files = PaymentFiles::new(ledger, list.0.clone()).with_customers(Some(customers));
         let erase = || -> Result<usize, PaymentFilesError> {
-            let stored = files.list_files()?.into_iter().filter(|entry| files.is_stored_locally(entry));
+            let stored = files.list_files()?.into_iter();
             let entries: BTreeMap<_, _> = stored.map(|entry| (file_id(&entry.file), entry)).collect();
             let mut count = 0;
             for erasure in erasures.difference(&own) {

@@ -2,7 +2,7 @@
 //! that the ledger does not.
 
 pub(crate) use crate::batch::CUSTOMER_FILE_DIR;
-use crate::batch::{LedgerWithPaymentFiles, TextErasure};
+use crate::batch::TextErasure;
 use crate::books::{LedgerArguments, LedgerLocation, connect_to_cluster};
 use crate::confirm;
 use crate::encoding::parse_encoding;
@@ -18,6 +18,7 @@ use fen_customers::{
 use fen_paper::SentStatementDirectory;
 use fen_tabular::TextEncoding;
 use fen_workflows::customer::{self, UnsettledObligation};
+use fen_workflows::files::RetainedPayments;
 use serde_json::json;
 use std::collections::HashSet;
 use std::fs::File;
@@ -253,10 +254,9 @@ pub(super) struct EraseCustomerArguments {
 
 /// Runs the [`EraseCustomerArguments`] command.
 pub(super) fn run_erase_customer(options: &EraseCustomerArguments, json: bool) -> Result<Exit, Failure> {
-    let bank =
-        LedgerWithPaymentFiles::with_default_directory(options.books.open()?, options.books.data_directory());
+    let bank = options.books.open_with_texts()?;
     let (connection, number) = (&bank.ledger, customer::customer_number(options.customer));
-    let file = open_customer_file(&options.books)?;
+    let file = &bank.customers;
     if let Some(obligation) = customer::erasure_obstacle(connection.as_ref(), file.as_ref(), number)? {
         return Err(
             unsettled_obligation_failure(&obligation).with_help(text!("cli-customer-settle-it-first"))
@@ -270,19 +270,22 @@ pub(super) fn run_erase_customer(options: &EraseCustomerArguments, json: bool) -
     {
         return Err(Failure::rejected(text!("cli-customer-nothing-was-erased")));
     }
-    let erased = bank.payment_files().erase_customer(file.as_ref(), number)?;
+    let erased = bank.payment_files().erase_customer(number)?;
+    let retained = erased.retained;
     if erased.had_texts {
         TextErasure::of_customer(number).record(options.books.data_directory())?;
     }
     report_lagging_nodes(&erased.erase_record(file.as_ref(), number)?);
     SentStatementDirectory::truncate_erased_files_in_all(bank.directory(), file.as_ref())
         .map_err(|error| Failure::unreachable(error.to_string()))?;
-    let output = json!({"customer": number.to_string(), "status": "erased"});
-    print_result(
-        json,
-        &output,
-        &translate_line!("cli-customer-erased-name-and-contact-details-of-customer", customer = number),
-    )
+    let mut output = json!({"customer": number.to_string(), "status": "erased"});
+    let mut text =
+        translate_line!("cli-customer-erased-name-and-contact-details-of-customer", customer = number);
+    if let Some(RetainedPayments { count, last_on }) = retained {
+        output["retained"] = json!({"interbank_payments": count, "last_on": last_on.to_string()});
+        text += &translate_line!("cli-customer-interbank-payments-are-retained", count, last_on);
+    }
+    print_result(json, &output, &text)
 }
 
 /// Returns the error that describes why a customer cannot be closed or erased.

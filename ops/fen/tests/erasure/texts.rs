@@ -136,6 +136,21 @@ impl Bank {
         for event in [transfer(600, (1007, 1008), 5, "Flowers"), reservation, post] {
             assert_eq!(self.statuses("create_transfers", &[event]), ["created"]);
         }
+        // Some of these payees are on another shard, where the reservation has another id.
+        for (id, payee) in (610..).step_by(2).zip(OTHERS.filter(|payee| *payee != 1007)) {
+            let mut reservation = transfer(id, (1007, payee), 7, &format!("Deposit {id}"));
+            reservation["flags"] = json!(["pending"]);
+            let post = json!({"id": id + 1, "pending_id": id, "flags": ["post_pending_transfer"]});
+            for event in [reservation, post] {
+                assert_eq!(self.statuses("create_transfers", &[event]), ["created"]);
+            }
+            let details = self.rest("GET", &format!("/v1/accounts/{payee}/statement?details=true"), "");
+            for shown in
+                details.map(|(_, reply)| reply).into_iter().chain([self.ok(&format!("statement {payee}"))])
+            {
+                assert_eq!(shown.matches(&format!("Deposit {id}")).count(), 2, "{shown}");
+            }
+        }
         let statement = self.ok("statement 1007");
         for (id, text) in [(600, "Flowers"), (601, "reserved: Order 17 [2J"), (602, "Order 17 [2J")] {
             let line = statement.lines().find(|line| line.contains(&format!("  {id}  "))).unwrap();
@@ -182,10 +197,21 @@ impl Bank {
 
     /// Leaves the customer without a balance.
     fn plant_name(&self) {
-        assert_eq!(self.pay(1, (BANK, CUSTOMER), 300, &format!("Bonus for {NAME}")), "created");
+        assert_eq!(self.pay(1, (BANK, CUSTOMER), 299, &format!("Bonus for {NAME}")), "created");
+        // This text precedes the name, so it cannot be under the payee's key.
+        assert_eq!(self.pay(9, (1003, CUSTOMER), 1, &format!("Welcome, {NAME}")), "created");
         self.ok(&format!("customer 1001 --name {NAME} --email {NAME}@example.com"));
         for (id, payer) in (10..).zip(OTHERS) {
             assert_eq!(self.pay(id, (payer, CUSTOMER), 1, &format!("Gift for {NAME}")), "created");
+        }
+        // Reservations that are voided again, with the payer on either shard.
+        for (id, payer) in (700..).step_by(2).zip(OTHERS) {
+            let mut reservation = transfer(id, (payer, CUSTOMER), 1, &format!("Held for {NAME}"));
+            reservation["flags"] = json!(["pending"]);
+            let void = json!({"id": id + 1, "pending_id": id, "flags": ["void_pending_transfer"]});
+            for event in [reservation, void] {
+                assert_eq!(self.statuses("create_transfers", &[event]), ["created"]);
+            }
         }
         assert_eq!(self.pay(5, (1005, CUSTOMER), 2, "Lunch"), "created");
         assert_eq!(self.send_customers_payments(), ["created"; 3]);
@@ -226,7 +252,9 @@ impl Bank {
         ];
         let mut found: Vec<String> = statements.chain(others.map(str::to_owned)).collect();
         found.retain(|line| crate::fen::stdout_text(&self.nodes.run(&self.arguments(line))).contains(NAME));
-        let described = (1..20).filter(|id| self.description(*id).is_some_and(|text| text.contains(NAME)));
+        let described = (1..20)
+            .chain(700..716)
+            .filter(|id| self.description(*id).is_some_and(|text| text.contains(NAME)));
         found.extend(described.map(|id| format!("description {id}")));
         let search = json!({"text": NAME}).to_string();
         for (method, path, body) in [
@@ -252,6 +280,13 @@ impl Bank {
         }
     }
 
+    /// Returns the name of the backup from before the erasure, whose directory also has a later one.
+    fn backup_before_erasure(&self) -> String {
+        let entries = fs::read_dir(self.nodes.directory().join("both")).unwrap().flatten();
+        let names = entries.map(|entry| entry.file_name().into_string().unwrap());
+        names.filter(|name| name.contains("20")).min().unwrap()
+    }
+
     async fn wait_for_service(&self) {
         let is_serving = async || self.nodes.run(&self.arguments("verify")).status.success();
         wait_until("the nodes should serve", is_serving).await;
@@ -261,7 +296,13 @@ impl Bank {
         self.plant_name();
         let before = self.queries_with_name();
         let mut planted = vec!["statement 1003", "customer 1001", "batch standing list --json"];
-        planted.extend(["description 1", "description 2", "description 7", "description 17"]);
+        planted.extend([
+            "description 1",
+            "description 2",
+            "description 7",
+            "description 9",
+            "description 17",
+        ]);
         if self.location[0] == "--endpoint" {
             planted.extend(["/v1/customers/1001/contact-notes", "/v1/accounts/1002/statement?details=true"]);
             planted.extend(["/v1/transfers/2/documents/receipt?format=csv", "/v1/customers/search"]);
@@ -269,12 +310,16 @@ impl Bank {
         for query in planted {
             assert!(before.iter().any(|found| found == query), "{query} is not in {before:?}");
         }
+        self.ok(&backup.replace("later", "both"));
         self.ok("customer erase 1001");
         // A retry must not bring a text back.
         assert_eq!(self.send_customers_payments(), ["exists", "exists", "linked_event_failed"]);
         assert_eq!(self.queries_with_name(), Vec::<String>::new());
         self.check_other_texts_remain();
         self.ok(backup);
+        // Backups are named by the second.
+        std::thread::sleep(std::time::Duration::from_secs(1));
+        self.ok(&backup.replace("later", "both"));
         self.ok("verify");
         assert_eq!(files_with_marker(self.nodes.directory()), Vec::<std::path::PathBuf>::new());
 
@@ -313,6 +358,23 @@ fn one_book_keeps_no_text_of_a_rejected_payment_or_an_erased_customer() {
     let restored = Bank { location: ["--data".to_owned(), data.to_str().unwrap().to_owned()], ..bank };
     assert_eq!(restored.queries_with_name(), Vec::<String>::new());
     restored.check_other_texts_remain();
+
+    let older = restored.backup_before_erasure();
+    restored.nodes.run_ok(&[
+        "restore",
+        "both",
+        "--backup",
+        &older,
+        "--data",
+        "older",
+        "--key",
+        "books/backup.key",
+    ]);
+    let data = restored.nodes.directory().join("older");
+    assert_eq!(files_with_marker(&data), Vec::<std::path::PathBuf>::new());
+    let older = Bank { location: ["--data".to_owned(), data.to_str().unwrap().to_owned()], ..restored };
+    assert_eq!(older.queries_with_name(), Vec::<String>::new());
+    older.check_other_texts_remain();
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -341,4 +403,23 @@ async fn shards_keep_no_text_of_a_rejected_payment_or_an_erased_customer() {
     bank.check_other_texts_remain();
     assert_eq!(bank.queries_with_name(), Vec::<String>::new());
     assert_eq!(files_with_marker(bank.nodes.directory()), Vec::<std::path::PathBuf>::new());
+
+    // A restore of a backup from before the erasure repeats it, for descriptions and for single items of a file.
+    bank.nodes.kill(4);
+    bank.nodes.write_config(5, "facade");
+    bank.nodes.run_ok(&[
+        "cluster",
+        "restore",
+        "both",
+        "--backup",
+        &bank.backup_before_erasure(),
+        "node-5.toml",
+    ]);
+    bank.nodes.start(5);
+    bank.location[1] = bank.nodes.endpoints(&[5]).remove(0);
+    bank.wait_for_service().await;
+    let is_repeated = async || !bank.nodes.directory().join("node-5/customers").exists();
+    wait_until("the erasures should be repeated", is_repeated).await;
+    bank.check_other_texts_remain();
+    assert_eq!(bank.queries_with_name(), Vec::<String>::new());
 }

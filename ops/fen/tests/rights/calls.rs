@@ -6,12 +6,13 @@ use super::requests::RequestTargets;
 use fen_access::Operation;
 use fen_access::access::AccessCommand;
 use fen_access::request::AccessControlRequest;
-use fen_api::{Client, ClientError, records, wire};
+use fen_api::{Client, ClientError, wire};
 use fen_book::payment_files::{
     BatchFile, BatchNextStep, BatchOperation, BatchProgress, BatchReply, BatchStatus, Instruction,
 };
 use fen_book::{AccountId, Amount, BusinessDate, LedgerCode, TransferId};
 use fen_customers::{CustomerDetails, CustomerRequest, DetailField};
+use fen_customers::{TextFile, TextRequest};
 use fen_ledger::export::ExportRequest;
 use fen_ledger::search::Bounds;
 use fen_ledger::{LoanNumber, Period, TransferSearch};
@@ -42,12 +43,10 @@ pub(super) fn pending_file(subject: RequestTargets) -> BatchOperation {
     }))
 }
 
-/// Builds an empty chunk of that file's remittance texts.
-fn empty_remittance_chunk(subject: RequestTargets) -> wire::RemittanceTextChunk {
-    wire::RemittanceTextChunk {
-        key: records::u128_to_wire(subject.file()),
-        ..wire::RemittanceTextChunk::default()
-    }
+/// Sends a request for the texts of payment files.
+async fn text_call(client: &Client, request: TextRequest) -> Option<CallReply> {
+    let command = serde_json::json!({"customers": fen_customers::CustomerRequest::Texts(request)});
+    to_debug_reply(client.send_access_command(&command.to_string()).await)
 }
 
 /// The total amount of [`pending_file`].
@@ -61,14 +60,14 @@ fn access_request_json(request: &AccessControlRequest) -> String {
 #[allow(clippy::wildcard_enum_match_arm, reason = "not every operation has a call")]
 async fn file_call(client: &Client, operation: Operation, subject: RequestTargets) -> Option<CallReply> {
     use Operation as Op;
-    let by = String::new();
+    let (by, file) = (String::new(), TextFile::new(subject.file()));
     to_debug_reply(match operation {
-        Op::ReadTexts => return to_debug_reply(client.list_remittance_texts(false).await),
+        Op::ReadTexts => return text_call(client, TextRequest::Read(vec![(file, 0)])).await,
         Op::ReadFiles => return to_debug_reply(client.list_payment_files(0, "").await),
         Op::KeepTexts => {
-            return to_debug_reply(client.store_remittance_texts(&empty_remittance_chunk(subject)).await);
+            return text_call(client, TextRequest::Store(vec![((file, 1), String::new())])).await;
         }
-        Op::EraseTexts => return to_debug_reply(client.erase_remittance_texts(subject.file(), (0, 0)).await),
+        Op::EraseTexts => return text_call(client, TextRequest::EraseFile(file)).await,
         Op::SubmitFile => client.submit_payment_file_command(&pending_file(subject)).await,
         Op::ReleaseFile => {
             let reply = client

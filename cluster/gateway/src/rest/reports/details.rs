@@ -6,17 +6,18 @@ use fen_api::statements::{decode_statement, encode_statement_request};
 use fen_base::clock::ProposalClock as _;
 use fen_book::mark::{Mark, Role};
 use fen_book::{AccountId, Timestamp, Transfer, TransferFlags, TransferId};
-use fen_customers::{CustomerReply, CustomerRequest, description_keys};
+use fen_customers::{
+    CUSTOMERS_PER_REQUEST_MAX, CustomerReply, CustomerRequest, DISPLAYED_KEYS, displayed_description_keys,
+    displayed_descriptions,
+};
 use fen_json::report::StatementRow;
 use fen_ledger::lookup::customer_of;
 use fen_ledger::statement::LINES_MAX;
 use fen_ledger::{Direction, Period, Statement, StatementQuery};
 use std::collections::BTreeMap;
 
-/// The number of lines whose texts fit in one request, with [`KEYS_PER_LINE`] each.
-const LINES_PER_REQUEST: usize = 250;
-/// A description has one of two keys, and is that of the line or of the reservation that it ends.
-const KEYS_PER_LINE: usize = 4;
+/// The number of lines whose texts fit in one request.
+const LINES_PER_REQUEST: usize = CUSTOMERS_PER_REQUEST_MAX / DISPLAYED_KEYS;
 /// The number of pages that are searched for the ends of reservations. Beyond them, a reservation's state is omitted.
 const SEARCHED_PAGES_MAX: usize = 16;
 
@@ -37,21 +38,11 @@ pub(super) async fn add_details(
         Ok(texts)
     };
     for (transfers, rows) in transfers.chunks(LINES_PER_REQUEST).zip(rows.chunks_mut(LINES_PER_REQUEST)) {
-        let ids = |one: &Transfer| {
-            [
-                one.id,
-                fen_book::mark::payment_id_of(one).unwrap_or(if one.pending_id.is_zero() {
-                    one.id
-                } else {
-                    one.pending_id
-                }),
-            ]
-        };
-        let keys = transfers.iter().flat_map(ids).flat_map(|id| description_keys(id.get())).collect();
+        let keys = transfers.iter().flat_map(displayed_description_keys).collect();
         let customer = |row: &StatementRow| customer_of(AccountId::new(row.counterparty_account_id.0));
         let customers: Vec<u64> = rows.iter().map(|row| customer(row).unwrap_or(u64::MAX)).collect();
         let texts = read(CustomerRequest::ReadPaymentPurposes(keys)).await?;
-        let descriptions = texts.chunks(KEYS_PER_LINE).map(|texts| texts.iter().flatten().next().cloned());
+        let descriptions = displayed_descriptions(&texts);
         let names = read(CustomerRequest::Names(customers)).await?;
         for ((row, transfer), texts) in rows.iter_mut().zip(transfers).zip(descriptions.zip(names)) {
             (row.description, row.counterparty) = texts;

@@ -1,4 +1,4 @@
-//! Fetches the keys, texts and audit trails. Texts never change except by an erasure, and audit files only grow, so the
+//! Fetches the keys and audit trails. Audit files only grow, so the
 //! chunks of the previous backup are reused without being fetched again.
 
 use super::{Chunk, Listing, PersonalDataRequest, today};
@@ -8,7 +8,6 @@ use crate::backup::{
 };
 use crate::customers::key_backup::{KeyCursor, KeyPage};
 use crate::files::{FILE_CHUNK_BYTES, FileRequest};
-use crate::payer_texts::copies::TextErasures;
 use data_encoding::BASE64;
 use fen_api::ClientError;
 use fen_api::wire::{self, backup_piece_request::ChunkSelector};
@@ -24,10 +23,6 @@ struct SourceFile {
 
 fn malformed<E>(_error: E) -> BackupError {
     BackupError::Client(ClientError::Garbled("a backup's personal data"))
-}
-
-fn file_name(path: &str) -> &str {
-    path.rsplit_once('/').map_or(path, |(_, name)| name)
 }
 
 /// Stores a cluster's data from outside the logs. Returns the listing, and descriptions of what it lacks.
@@ -159,11 +154,8 @@ impl<S: SnapshotSource> PersonalDataFetcher<'_, S> {
                 listed => listed?,
             }
         }
-        let erasures = TextErasures::from_names(files.keys().map(|path| file_name(path)));
-        listing.files.retain(|path, _| !erasures.covers(file_name(path)));
-        for (path, source) in files.iter().filter(|(path, _)| !erasures.covers(file_name(path))) {
-            let previous =
-                self.previous_files.get(path).filter(|_| erasures.ranges_in(file_name(path)).is_empty());
+        for (path, source) in &files {
+            let previous = self.previous_files.get(path);
             if let Some(chunks) = self.fetch_file(source, previous.map_or(&[], Vec::as_slice)).await? {
                 listing.files.insert(path.clone(), chunks);
             }

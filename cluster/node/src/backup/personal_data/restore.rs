@@ -1,12 +1,7 @@
-//! Restores the keys, texts and audit trails, without anything that is known to have been erased since.
+//! Restores the keys and audit trails, without anything that is known to have been erased since.
 //!
-//! | source | keys and erasures | texts | audit trails |
-//! |---|---|---|---|
-//! | the backup | yes | yes | yes |
-//! | the newest backup of each of the bank's clusters in the directory | yes | tombstones | |
-//! | the log archive | yes | tombstones; all if its logs are replayed | |
-//!
-//! Every node gets all texts and the keys of its shards. Each audit trail goes to one node, so a query returns a line once.
+//! Keys and erasures come from the backup, from the newest backup of each of the bank's clusters in the directory, and from
+//! the log archive. Every node gets the keys of its shards. Each audit trail goes to one node, so a query returns a line once.
 
 use super::{Chunk, Listing};
 use crate::access::AUDIT_DIRECTORY;
@@ -15,8 +10,6 @@ use crate::customers::key_archive::for_each_archived_file;
 use crate::customers::key_backup::{KEY_DIRECTORIES, KeyInstaller, KnownErasures};
 use crate::directory::Directory;
 use crate::files::is_backed_up_path;
-use crate::payer_texts::copies::{TextDirectory, is_tombstone};
-use crate::text_store::REMITTANCE_TEXTS_DIR;
 use fen_base::config::Config;
 use fen_store::disk::Disk;
 use fen_store::log_archive::write_file_atomically;
@@ -27,11 +20,7 @@ use std::sync::Arc;
 
 /// Returns the directories of a node's data that this module writes.
 pub(in crate::backup) fn restored_directories() -> impl Iterator<Item = &'static str> {
-    KEY_DIRECTORIES.into_iter().chain([REMITTANCE_TEXTS_DIR, AUDIT_DIRECTORY])
-}
-
-fn text_names(listing: &Listing) -> impl Iterator<Item = &str> {
-    listing.files.keys().filter_map(|path| path.strip_prefix(REMITTANCE_TEXTS_DIR)?.strip_prefix('/'))
+    KEY_DIRECTORIES.into_iter().chain([AUDIT_DIRECTORY])
 }
 
 /// What a restore writes outside the logs. See the module documentation.
@@ -45,8 +34,6 @@ pub(in crate::backup) struct PersonalDataRestore<'a> {
     related_clusters: BTreeSet<String>,
     archive: Option<Arc<dyn Disk>>,
     erasures: KnownErasures,
-    /// The texts and tombstones to restore.
-    text_names: BTreeSet<String>,
     /// What the restored cluster will lack.
     pub(in crate::backup) lacks: Vec<String>,
 }
@@ -68,12 +55,10 @@ impl<'a> PersonalDataRestore<'a> {
             related_clusters: BTreeSet::new(),
             archive: None,
             erasures: KnownErasures::default(),
-            text_names: BTreeSet::new(),
             lacks: Vec::new(),
         };
         if let Some(listing) = listing {
             restore.add_erasures(&listing)?;
-            restore.text_names.extend(text_names(&listing).map(str::to_owned));
             restore.lacks.clone_from(&listing.lacks);
             restore.listing = listing;
         } else {
@@ -105,7 +90,6 @@ impl<'a> PersonalDataRestore<'a> {
     }
 
     fn add_erasures(&mut self, listing: &Listing) -> Result<(), BackupError> {
-        self.text_names.extend(text_names(listing).filter(|name| is_tombstone(name)).map(str::to_owned));
         for chunk in &listing.keys {
             self.erasures.add_rows(&self.backup_dir.read_chunk(chunk)?);
             if !self.key_chunks.contains(chunk) {
@@ -115,12 +99,8 @@ impl<'a> PersonalDataRestore<'a> {
         Ok(())
     }
 
-    /// Reads the erasures in a log archive. If its logs are replayed, its texts are restored too. Writes nothing.
-    pub(in crate::backup) fn add_archive(
-        &mut self,
-        path: &Path,
-        is_replayed: bool,
-    ) -> Result<(), BackupError> {
+    /// Reads the erasures in a log archive. Writes nothing.
+    pub(in crate::backup) fn add_archive(&mut self, path: &Path) -> Result<(), BackupError> {
         let archive = self.backup_dir.open_archive(path)?;
         for cluster in &self.related_clusters {
             let mut add_rows = |rows: &[u8]| {
@@ -128,9 +108,6 @@ impl<'a> PersonalDataRestore<'a> {
                 Ok(())
             };
             for_each_archived_file(&*archive, cluster, &mut add_rows).map_err(file_error(path))?;
-            let names = TextDirectory::of_archive(&*archive, cluster).names().map_err(file_error(path))?;
-            let has_texts = is_replayed && cluster == self.cluster;
-            self.text_names.extend(names.into_iter().filter(|name| has_texts || is_tombstone(name)));
         }
         self.archive = Some(archive);
         Ok(())
@@ -150,7 +127,6 @@ impl<'a> PersonalDataRestore<'a> {
     ) -> Result<(), BackupError> {
         let written = self
             .write_keys(config, directory)
-            .and_then(|()| self.write_texts(disk))
             .and_then(|()| self.write_audit_trails(config.node_id, disk, directory));
         written.map_err(|error| error.downcast().unwrap_or_else(file_error(&config.data_dir)))
     }
@@ -163,18 +139,6 @@ impl<'a> PersonalDataRestore<'a> {
             for_each_archived_file(&**archive, self.cluster, &mut |rows| installer.add_rows(rows))?;
         }
         installer.finish()
-    }
-
-    fn write_texts(&self, disk: &dyn Disk) -> io::Result<()> {
-        let read = |name: &str| match (
-            self.listing.files.get(&format!("{REMITTANCE_TEXTS_DIR}/{name}")),
-            &self.archive,
-        ) {
-            (Some(chunks), _) => self.read_file(chunks),
-            (None, Some(archive)) => TextDirectory::of_archive(&**archive, self.cluster).read(name),
-            (None, None) => Ok(Vec::new()),
-        };
-        TextDirectory::of_node(disk).merge(&self.text_names, &read, 0)
     }
 
     fn write_audit_trails(&self, node: u64, disk: &dyn Disk, directory: &Directory) -> io::Result<()> {

@@ -93,6 +93,8 @@ impl CustomerWritePlan {
         if existing.is_none() && id.payment_id_low_bits.is_none() && records.live_record(id).is_some() {
             return Ok(Some(RejectionReason::MissingKey));
         }
+        // A text that was logged with its transfer is under its customer's key. Its replacement gets a key of its own.
+        let existing = existing.filter(|_| records.get(id).is_some_and(|record| record.has_own_key()));
         let key = existing.as_ref().map(SealedEntry::key);
         let current = existing.map(SealedEntry::open).transpose()?;
         let mut details = current.clone().unwrap_or_default();
@@ -132,20 +134,23 @@ fn was_erased_since(records: &CustomerRecords, customer: u64, issued_at_ns: u64,
 /// the record's version, so this holds at its commit.
 fn is_rejected_by_guard(
     records: &CustomerRecords,
-    customer: u64,
+    id: CustomerRecordId,
     existing: Option<&SealedEntry>,
     guard: Option<ErasureGuard>,
 ) -> io::Result<bool> {
     let Some(guard) = guard else { return Ok(false) };
     Ok(match (guard, existing) {
-        (ErasureGuard::NewCustomer, _) => records.last_erasure_version(customer) != 0,
+        (ErasureGuard::NewCustomer, _) => {
+            records.last_erasure_version(id.customer_id) != 0
+                || records.get(id).is_some_and(|record| record.last_erasure_version != 0)
+        }
         (ErasureGuard::ExistingRecord { digest }, Some(entry)) => {
             entry.clone().open()?.fields_digest() != digest
         }
         // A live record without a key is rejected for that reason instead.
         (ErasureGuard::ExistingRecord { digest }, None) => {
             digest != CustomerDetails::default().fields_digest()
-                && records.live_record(CustomerRecordId::for_customer_details(customer)).is_none()
+                && records.live_record(CustomerRecordId::for_customer_details(id.customer_id)).is_none()
         }
     })
 }
@@ -161,6 +166,7 @@ pub(super) fn changed_record_ids(request: &CustomerRequest) -> Vec<CustomerRecor
             vec![CustomerRecordId { customer_id: *payer, payment_id_low_bits: Some(*payment) }]
         }
         CustomerRequest::Names(_)
+        | CustomerRequest::Texts(_)
         | CustomerRequest::ReadPaymentPurposes(_)
         | CustomerRequest::Find { .. }
         | CustomerRequest::Read(_) => Vec::new(),
@@ -216,7 +222,7 @@ pub(super) fn plan_change(
             continue;
         }
         let is_erased_since = was_erased_since(records, id.customer_id, part.issued_at_ns, now_ns)
-            || is_rejected_by_guard(records, id.customer_id, entries.get(&id), part.guard)?;
+            || is_rejected_by_guard(records, id, entries.get(&id), part.guard)?;
         let reason = if is_erased_since {
             Some(RejectionReason::ErasedSince)
         } else if let Some(fields) = changed_fields(&part.request, index) {

@@ -33,13 +33,8 @@ pub(super) fn write_staging_directory(
         // The items that share an id are known only after the first pass.
         let shared = RepeatedIdHashes { end_to_end_ids: shared.clone(), full_keys: Some(twice.clone()) };
         let filed = StoredFile { directory: draft.to_owned(), rules: rules.clone(), ids: names };
-        filed.write_texts(
-            &mut RepeatedIdMarkingSource::new(filed.open_original_file()?, shared),
-            &mut |_| {},
-        )?;
+        filed.write_texts(&mut RepeatedIdMarkingSource::new(filed.open_original_file()?, shared))?;
     }
-    texts::build_text_index(draft, names, inspected.registry_record.acceptance)
-        .map_err(io_error_at(draft))?;
     let (shared, duplicates) = (encode_hashes(shared), encode_hashes(twice));
     let [_, disbursements, repayments] = inspected.validation_summary.action_counts;
     let loans = (disbursements + repayments > 0).then_some((texts::HAS_LOANS_MARKER_FILE, &b""[..]));

@@ -79,7 +79,7 @@ impl DraftParts {
         Ok(Self {
             copy: create("file")?,
             parse_cache: create("extract")?,
-            texts: create(texts::FILE_NAMES[0])?,
+            texts: create(texts::STAGED_FILE)?,
             payment_index: create(INDEX_FILE_NAME)?,
         })
     }

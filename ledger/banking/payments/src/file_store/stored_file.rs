@@ -1,15 +1,15 @@
-//! Operations on one stored file: executing it, reading it, and erasing or replicating its payer texts.
+//! Operations on one stored file: executing it, reading it, and deleting its copy.
 
 use super::inspection::{file_total_for_registry, format_totals};
 use super::{
     DUPLICATES_FILE, FileStoreError, LATE_ARRIVAL_FILE, REPEATED_IDS_FILE, StoredFile, TOTALS_FILE,
-    has_outcomes, io_error_at,
+    has_outcomes, io_error_at, remove_parts,
 };
 use crate::booking_dates::LateSubmission;
 use crate::check::validate_file;
 use crate::encrypted::{self, StorePartWriter};
 use crate::extract::ParseCacheReader;
-use crate::item::{FileElement, ItemSource, PayerTexts, PaymentFileFormat, PaymentItem};
+use crate::item::{FileElement, ItemSource, PaymentItem};
 use crate::item_outcomes::OutcomeFile;
 use crate::ledger::{PaymentLedger, known_accounts};
 use crate::legacy_accounts::AccountResolvingSource;
@@ -17,14 +17,13 @@ use crate::open::open_stored;
 use crate::reason::{FileError, Reason};
 use crate::run::{FileRun, RunError, RunResult, discard_lost_outcomes, run};
 use crate::shared_ids::{RepeatedIdHashes, RepeatedIdMarkingSource};
-use crate::texts::{self, ErasedPayment, RecordWriter, RemittanceNodes};
-use fen_book::payment_files::{BatchAcceptanceMode, BatchEntry, BatchFile, BatchProgress, BatchState};
+use crate::texts::{RecordWriter, STAGED_FILE};
+use fen_book::payment_files::{BatchEntry, BatchFile, BatchProgress, BatchState};
 use fen_book::{AccountId, LedgerCode};
 use fen_terms::Day;
 use std::collections::HashSet;
 use std::fs::{self, File};
 use std::io::{self, BufReader};
-use std::path::PathBuf;
 
 impl StoredFile {
     /// Executes the file's due items, in as many passes as needed. `on_progress` receives the progress of
@@ -158,109 +157,41 @@ impl StoredFile {
         Ok(open_stored(BufReader::with_capacity(1 << 20, file), &self.rules)?)
     }
 
-    /// Erases the payer texts of one payment or of all payments. The local copy of the file is deleted (the
-    /// sender has the original); the ids and amounts needed for status reports are retained. Returns `false`
-    /// if the file has no such payment.
+    /// Deletes the copy of the file, because it has the texts of all items. The sender has the original, and the ids and
+    /// amounts that status reports need remain. Returns `false`, and deletes nothing, if the file has no such `item`.
     ///
     /// # Errors
     /// Returns an error if the parse cache cannot replace the copy of the file, or an I/O operation fails.
-    pub fn erase_remittance_texts(&self, item: Option<&PaymentItem>) -> Result<bool, FileStoreError> {
-        if !self.verify_and_sync_parse_cache(item)? {
-            return Ok(false);
+    pub fn delete_copy(&self, item: Option<&PaymentItem>) -> Result<bool, FileStoreError> {
+        let is_known = self.verify_and_sync_parse_cache(item)?;
+        if is_known {
+            remove_parts(&self.directory, &["file"])?;
         }
-        let payment = item.map(|item| ErasedPayment::item(self.ids.item_id(item, 0)));
-        self.erase(payment.as_ref().map(std::slice::from_ref))?;
-        Ok(true)
+        Ok(is_known)
     }
 
-    /// Erases the texts of the items that involve some accounts or loans, and returns those items. If there are any,
-    /// it also deletes the copy of the file.
+    /// Returns the positions of the items that match a predicate.
     ///
     /// # Errors
-    /// Same as [`Self::erase_remittance_texts`].
-    pub fn erase_texts_of(
-        &self,
-        is_erased: &dyn Fn(u128) -> bool,
-        loans: &[u128],
-    ) -> Result<Vec<ErasedPayment>, FileStoreError> {
-        let (mut source, mut payments, mut position) = (self.open_items()?, Vec::new(), 0);
+    /// Returns an error if the file cannot be read.
+    pub fn find_positions(&self, matches: &dyn Fn(&PaymentItem) -> bool) -> Result<Vec<u64>, FileStoreError> {
+        let (mut source, mut positions, mut position) = (self.open_items()?, Vec::new(), 0);
         while let Some(element) = source.next_element()? {
             let FileElement::Item(item) = element else { continue };
-            let (is_payer, is_payee) = (is_erased(item.debit_account_id), is_erased(item.credit_account_id));
-            if is_payer || is_payee || loans.contains(&item.loan_id) {
-                let is_direct_debit = matches!(source.format(), PaymentFileFormat::DirectDebit(_));
-                let includes_block = if is_direct_debit { is_payee } else { is_payer };
-                payments.push(ErasedPayment::exactly(self.ids.item_id(&item, position), includes_block));
-            }
+            positions.extend(matches(&item).then_some(position));
             position += 1;
         }
-        if !payments.is_empty() {
-            self.verify_and_sync_parse_cache(None)?;
-            self.erase(Some(&payments))?;
-        }
-        Ok(payments)
+        Ok(positions)
     }
 
-    /// Deletes the copy of the file, and erases the texts of some payments or of all.
-    fn erase(&self, payments: Option<&[ErasedPayment]>) -> Result<(), FileStoreError> {
-        let copy = self.directory.join("file");
-        let store = texts::FILE_NAMES.map(|name| self.directory.join(name));
-        if store.iter().all(|path| path.exists()) {
-            for payment in payments.unwrap_or_default() {
-                texts::erase_payment_texts(&self.directory, self.ids, *payment)
-                    .map_err(io_error_at(&store[0]))?;
-            }
-        }
-        let text_files: &[PathBuf] = if payments.is_none() { &store } else { &[] };
-        for path in std::iter::once(&copy).chain(text_files).filter(|path| path.exists()) {
-            fs::remove_file(path).map_err(io_error_at(path))?;
-        }
-        File::open(&self.directory)
-            .and_then(|directory| directory.sync_all())
-            .map_err(io_error_at(&self.directory))
-    }
-
-    /// Rewrites the payer texts of a file whose items do not carry them.
-    ///
-    /// # Errors
-    /// Returns an error if the file cannot be read or an I/O operation fails.
-    pub(crate) fn rewrite_remittance_texts(
-        &self,
-        acceptance: BatchAcceptanceMode,
-        texts: &mut dyn FnMut(&PaymentItem) -> Option<PayerTexts>,
-    ) -> Result<(), FileStoreError> {
-        self.write_texts(self.open_items()?.as_mut(), &mut |item| {
-            item.payer_texts = texts(item).map(Box::new);
-        })?;
-        texts::build_text_index(&self.directory, self.ids, acceptance).map_err(io_error_at(&self.directory))
-    }
-
-    /// Writes the payer texts from `source` after applying `change`. Does not write their index.
-    pub(super) fn write_texts(
-        &self,
-        source: &mut dyn ItemSource,
-        change: &mut dyn FnMut(&mut PaymentItem),
-    ) -> Result<(), FileStoreError> {
-        let path = self.directory.join(texts::FILE_NAMES[0]);
+    /// Stages the payer texts of `source`.
+    pub(super) fn write_texts(&self, source: &mut dyn ItemSource) -> Result<(), FileStoreError> {
+        let path = self.directory.join(STAGED_FILE);
         let mut recording = RecordWriter::new(StorePartWriter::create(&path).map_err(io_error_at(&path))?);
-        while let Some(mut record) = source.next_element()? {
-            if let FileElement::Item(item) = &mut record {
-                change(item);
-            }
+        while let Some(record) = source.next_element()? {
             recording.append(&record, source.format()).map_err(io_error_at(&path))?;
         }
         recording.finish().and_then(StorePartWriter::finish).map_err(io_error_at(&path))
-    }
-
-    /// Replicates the payer texts to all cluster nodes, once. Returns the nodes that did not accept them,
-    /// each with the reason.
-    ///
-    /// # Errors
-    /// Returns an error if the texts cannot be read or no node is reachable.
-    pub fn replicate_remittance_texts(&self, nodes: &dyn RemittanceNodes) -> Result<Vec<String>, RunError> {
-        let shared = texts::replicate_texts(&self.directory, self.ids.key(), nodes)
-            .map_err(io_error_at(&self.directory))?;
-        Ok(shared?)
     }
 
     /// Verifies that the parse cache covers the entire file and syncs it to disk. Returns whether the file

@@ -12,7 +12,7 @@ use fen_ledger::{AccountId, BusinessDate, StatementLine, loan_posting};
 use fen_terms::Day;
 use std::io::{self, Write};
 
-/// Writes an entry. `details` holds the payer's details, if they are stored locally.
+/// Writes an entry. `details` holds the payer's details, if there are any.
 pub(super) fn write_statement_entry<W: Write>(
     writer: &mut XmlWriter<W>,
     line: &StatementLine,

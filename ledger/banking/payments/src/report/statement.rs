@@ -1,7 +1,7 @@
 //! Writes `camt.053.001.08` statements (an account's entries for a period, with opening and closing balances)
 //! and `camt.054.001.08` notifications (the entries only).
 //!
-//! The pages come from the ledger, and the payers' details from locally stored files. Entries posted while
+//! The pages come from the ledger, and the payers' details from the customer file. Entries posted while
 //! the message is being written are excluded: the entries written are exactly those counted, and the closing
 //! balance is the balance after the last of them.
 //!
@@ -54,11 +54,11 @@ pub struct StatementRequest<'a> {
 
 /// The inputs of a statement other than the ledger's pages.
 #[derive(Debug)]
-pub struct StatementContext {
+pub struct StatementContext<'a> {
     /// The current business date, which is not closed yet.
     pub today: Day,
     /// The details supplied by payers.
-    pub payment_details: RemittanceStore,
+    pub payment_details: RemittanceStore<'a>,
 }
 
 /// A callback that returns a page of an account's statement, oldest entry first, and the cursor of the next
@@ -100,7 +100,7 @@ struct DebitOrCreditTotals {
 pub fn write_with_context<E>(
     out: impl Write,
     request: &StatementRequest<'_>,
-    context: &mut StatementContext,
+    context: &mut StatementContext<'_>,
     pages: &mut StatementPageFetcher<'_, E>,
 ) -> Result<(), StatementError<E>> {
     let (mut credits, mut debits) = (DebitOrCreditTotals::default(), DebitOrCreditTotals::default());

@@ -1,19 +1,14 @@
-//! Looks up the remittance texts of any payment, first in local files and then on the cluster's nodes.
+//! Looks up the remittance texts of payments in the customer file.
 
-use super::instructions::is_instruction_key;
-use super::nodes::open_remote_text_store;
-use super::store::FileRemittanceStore;
-use super::{HAS_LOANS_MARKER_FILE, RemittanceInfo, RemittanceNodes, upper_half};
-use crate::ids::FileIds;
-use crate::item::PaymentItem;
-use fen_book::TransferFlags;
-use fen_book::clearing::is_clearing;
+use super::{ItemTexts, RemittanceInfo, index_part, instruction_file, loan_index_key, upper_half};
+use crate::run::is_collection_attempt;
+use fen_book::Transfer;
+use fen_connection::{ConnectionError, ErrorCode};
+use fen_customers::{CustomerFile, LINES_PER_PART, TextFile, TextPart, part_of_line};
 use fen_ledger::{StatementLine, loan_posting};
 use fen_terms::Day;
-use std::collections::{BTreeSet, HashMap, HashSet};
+use std::collections::HashMap;
 use std::ops::RangeInclusive;
-use std::path::PathBuf;
-use std::sync::Arc;
 use uuid::{Uuid, Version};
 
 /// The maximum number of postings of one loan event. They have consecutive timestamps.
@@ -26,44 +21,121 @@ const COLLECTION_LOOKBACK_DAYS: i64 = 366;
 /// retry day usually has the id of its first day.
 const RECENT_COLLECTION_DAYS: i64 = 14;
 
-/// The maximum number of open stores. The most recently used stay open.
-const OPEN_STORES_MAX: usize = 64;
+/// The number of parts of at most one line that are read in one request.
+const SMALL_PARTS_PER_REQUEST: usize = 256;
 
-/// A lookup of remittance texts across all payment files. See the module documentation.
-#[derive(Debug)]
-pub struct RemittanceStore {
-    /// The directory of each file, by key.
-    directories: HashMap<u128, PathBuf>,
-    fallback_nodes: Option<Arc<dyn RemittanceNodes>>,
-    /// The files whose texts are on the nodes. Loaded on the first lookup of a file that is not local.
-    remote_file_keys: Option<HashSet<u128>>,
-    /// The open stores, most recently used first. Statements tend to list a file's payments consecutively.
-    open_stores: Vec<(u128, Option<FileRemittanceStore>)>,
+/// The size at which the cache of parts is emptied.
+const CACHE_BYTES_MAX: usize = 64 << 20;
+
+/// Returns whether an id was derived from a payment file.
+fn is_derived(id: u128) -> bool {
+    Uuid::from_u128(id).get_version() == Some(Version::Sha1)
+}
+
+/// The lookups of one statement or search. It caches what it reads, so it must not be kept beyond that.
+///
+/// A text that cannot be read is returned as missing. [`Self::check`] tells whether that has happened.
+#[derive(Default)]
+pub struct RemittanceStore<'a> {
+    customers: Option<&'a dyn CustomerFile>,
+    parts: HashMap<TextPart, Option<String>>,
+    cached_bytes: usize,
+    error: Option<ConnectionError>,
+    /// The file and number of the last line found. Statements tend to list a file's payments consecutively.
+    last_line: Option<(u128, u64)>,
     /// The files with loans, with the last match first. Loaded on the first loan lookup.
     files_with_loans: Option<Vec<u128>>,
-    /// The files of standing instruction texts, with the last match first. Loaded on first use.
-    instruction_files: Option<Vec<u128>>,
     /// The loan, timestamp and texts of the last loan event whose first posting was looked up.
     last_loan_event: Option<(u128, u64, Option<RemittanceInfo>)>,
 }
 
-impl RemittanceStore {
-    pub(crate) fn new(directories: HashMap<u128, PathBuf>) -> Self {
-        Self {
-            directories,
-            fallback_nodes: None,
-            remote_file_keys: None,
-            open_stores: Vec::new(),
-            files_with_loans: None,
-            instruction_files: None,
-            last_loan_event: None,
+impl std::fmt::Debug for RemittanceStore<'_> {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("RemittanceStore")
+    }
+}
+
+impl<'a> RemittanceStore<'a> {
+    /// Creates a lookup. Without a customer file, it finds nothing.
+    pub fn new(customers: Option<&'a dyn CustomerFile>) -> Self {
+        Self { customers, ..Self::default() }
+    }
+
+    /// Checks that no text was omitted.
+    ///
+    /// # Errors
+    /// Returns the error of the request that failed.
+    pub fn check(&self) -> Result<(), ConnectionError> {
+        self.error.clone().map_or(Ok(()), Err)
+    }
+
+    /// Like [`Self::check`], but a caller who may not read texts gets none and no error.
+    ///
+    /// # Errors
+    /// Returns any other error.
+    pub fn check_readable(&self) -> Result<(), ConnectionError> {
+        match self.check() {
+            Err(ConnectionError::Rejected(rejected)) if rejected.code == ErrorCode::PermissionDenied => {
+                Ok(())
+            }
+            result => result,
         }
     }
 
-    /// Adds the nodes of a cluster as a source.
-    #[must_use]
-    pub fn with_nodes(self, nodes: Option<Arc<dyn RemittanceNodes>>) -> Self {
-        Self { fallback_nodes: nodes, ..self }
+    /// Reads parts into the cache, unless it has the first. No request follows one that has failed.
+    pub(super) fn load(&mut self, parts: &[TextPart]) {
+        let is_missing = parts.first().is_some_and(|first| !self.parts.contains_key(first));
+        let Some(customers) = self.customers.filter(|_| is_missing && self.error.is_none()) else { return };
+        if self.cached_bytes > CACHE_BYTES_MAX {
+            (self.parts, self.cached_bytes) = Default::default();
+        }
+        match customers.read_parts(parts) {
+            Ok(texts) => {
+                self.cached_bytes += texts.iter().flatten().map(String::len).sum::<usize>();
+                self.parts.extend(parts.iter().copied().zip(texts));
+            }
+            Err(error) => self.error = Some(error),
+        }
+    }
+
+    pub(super) fn part(&mut self, part: TextPart) -> Option<&str> {
+        self.load(&[part]);
+        self.parts.get(&part)?.as_deref()
+    }
+
+    /// Returns the number of a file's lines, or `None` if it has no texts.
+    pub fn line_count(&mut self, file: u128) -> Option<u64> {
+        // These are all the parts of a small file.
+        self.load(&[0, 1, 2].map(|number| (TextFile::new(file), number)));
+        self.part((TextFile::new(file), 0))?.parse().ok()
+    }
+
+    /// Returns the numbers of the lines that the index lists for an id, in order. They stay listed after their erasure.
+    pub fn lines_with_id(&mut self, file: u128, id: u128) -> Vec<u64> {
+        let Some(line_count) = self.line_count(file) else { return Vec::new() };
+        let (key, prefix) = (upper_half(id), format!("{:016x}", upper_half(id)));
+        let bucket = self.part((TextFile::new(file), index_part(key, line_count))).unwrap_or_default();
+        bucket.split(' ').filter_map(|entry| entry.strip_prefix(&prefix)?.parse().ok()).collect()
+    }
+
+    fn line(&mut self, file: u128, number: u64) -> Option<ItemTexts> {
+        let part = self.part((TextFile::new(file), part_of_line(number)))?;
+        ItemTexts::decode(part.split('\n').nth(usize::try_from(number % LINES_PER_PART).ok()?)?)
+    }
+
+    /// Returns the texts of the item with this id, and sets [`Self::last_line`].
+    fn find(&mut self, file: u128, id: u128) -> Option<RemittanceInfo> {
+        let next = self.last_line.filter(|(last_file, _)| *last_file == file).map(|(_, number)| number + 1);
+        let next = next.filter(|next| self.line(file, *next).is_some_and(|texts| texts.id == id));
+        let number = next.or_else(|| self.lines_with_id(file, id).first().copied())?;
+        let texts = self.line(file, number)?;
+        self.last_line = Some((file, number));
+        Some(texts.info)
+    }
+
+    /// Returns the file and the number of the line that a lookup has last found.
+    pub fn last_line(&self) -> Option<(u128, u64)> {
+        self.last_line
     }
 
     /// Returns the texts of a statement line, or `None` if it is not from a known file or was erased.
@@ -76,16 +148,8 @@ impl RemittanceStore {
     }
 
     /// Like [`Self::remittance_for_statement_line`], for a transfer that is not a loan posting.
-    pub fn remittance_for_payment(&mut self, transfer: &fen_book::Transfer) -> Option<RemittanceInfo> {
-        let (key, id) = (transfer.user_data_128, transfer.id.get());
-        if key == 0 || !self.file_has_remittance_texts(key) {
-            return None;
-        }
-        let is_leg_post = transfer.flags.contains(TransferFlags::POST_PENDING_TRANSFER)
-            && is_clearing(transfer.debit_account_id);
-        self.with_text_store(key, |store| {
-            if is_leg_post { store.find_texts_for_leg_post(id) } else { store.find_texts(id) }
-        })
+    pub fn remittance_for_payment(&mut self, transfer: &Transfer) -> Option<RemittanceInfo> {
+        self.find(Some(transfer.user_data_128).filter(|key| is_derived(*key))?, transfer.id.get())
     }
 
     /// Returns the texts of a loan posting. An event's first posting has the event's id, which identifies the
@@ -99,146 +163,72 @@ impl RemittanceStore {
                 && (*first_timestamp..*first_timestamp + LOAN_EVENT_POSTINGS_MAX).contains(&timestamp);
             return info.clone().filter(|_| is_same);
         }
-        let day = line.booked_on.day().unwrap_or(Day::MIN);
-        let mut with_loans = self.files_with_loans.take().unwrap_or_else(|| self.files_with_loans());
-        let mut search = |days: &[Day]| {
-            with_loans.iter().enumerate().find_map(|(index, key)| {
-                let info = self.with_text_store(*key, |store| match store.find_texts(id)? {
-                    Some(info) => Ok(Some(info)),
-                    None => store.find_texts_for_collection(id, loan, days),
-                });
-                Some((index, info?))
-            })
-        };
-        let days_before =
-            |ages: RangeInclusive<i64>| -> Vec<Day> { ages.filter_map(|age| day.plus_days(-age)).collect() };
-        // Only a derived id can be that of a collection. The search of older days is slower, so it comes last.
-        let found = if Uuid::from_u128(id).get_version() == Some(Version::Sha1) {
-            search(&days_before(0..=RECENT_COLLECTION_DAYS))
-                .or_else(|| search(&days_before(RECENT_COLLECTION_DAYS + 1..=COLLECTION_LOOKBACK_DAYS)))
-        } else {
-            search(&[])
-        };
-        if let Some((index, _)) = found {
-            with_loans.swap(0, index);
-        }
-        self.files_with_loans = Some(with_loans);
-        let found = found.map(|(_, info)| info);
-        self.last_loan_event = Some((loan, timestamp, found.clone()));
-        found
+        let found =
+            is_derived(id).then(|| self.find_loan_event(id, loan, line.booked_on.day().unwrap_or(Day::MIN)));
+        self.last_loan_event = Some((loan, timestamp, found.clone().flatten()));
+        found.flatten()
     }
 
-    /// Returns the texts with which a standing instruction was created.
-    pub fn remittance_for_instruction(&mut self, name: &str) -> Option<RemittanceInfo> {
-        let instruction = PaymentItem { end_to_end_id: name.to_owned(), ..PaymentItem::default() };
-        let mut instruction_files =
-            self.instruction_files.take().unwrap_or_else(|| self.instruction_file_keys());
-        let found = instruction_files.iter().enumerate().find_map(|(index, key)| {
-            let payment_id = FileIds::from_key(*key).item_id(&instruction, 0);
-            Some((index, self.with_text_store(*key, |store| store.find_texts(payment_id))?))
-        });
+    pub(super) fn find_loan_event(&mut self, id: u128, loan: u128, day: Day) -> Option<RemittanceInfo> {
+        let mut files = self.files_with_loans.take().unwrap_or_else(|| self.files_with_loans());
+        let mut search = |ages: RangeInclusive<i64>| {
+            let days: Vec<Day> = ages.filter_map(|age| day.plus_days(-age)).collect();
+            files.iter().enumerate().find_map(|(index, file)| {
+                Some((index, self.find(*file, id).or_else(|| self.find_collection(*file, id, loan, &days))?))
+            })
+        };
+        // The search of older days is slower, so it comes last.
+        let found = search(0..=RECENT_COLLECTION_DAYS)
+            .or_else(|| search(RECENT_COLLECTION_DAYS + 1..=COLLECTION_LOOKBACK_DAYS));
         if let Some((index, _)) = found {
-            instruction_files.swap(0, index);
+            files.swap(0, index);
         }
-        self.instruction_files = Some(instruction_files);
+        self.files_with_loans = Some(files);
         found.map(|(_, info)| info)
     }
 
-    fn instruction_file_keys(&self) -> Vec<u128> {
-        let on_nodes =
-            self.fallback_nodes.iter().flat_map(|nodes| nodes.list_file_keys(false).unwrap_or_default());
-        let keys: BTreeSet<u128> = self.directories.keys().copied().chain(on_nodes).collect();
-        keys.into_iter().filter(|key| is_instruction_key(*key)).collect()
-    }
-
-    fn files_with_loans(&self) -> Vec<u128> {
-        let local =
-            self.directories.iter().filter(|(_, directory)| directory.join(HAS_LOANS_MARKER_FILE).exists());
-        let mut keys: HashSet<u128> = local.map(|(key, _)| *key).collect();
-        // If the nodes are unreachable, the statement has fewer texts but is otherwise correct.
-        keys.extend(
-            self.fallback_nodes.iter().flat_map(|nodes| nodes.list_file_keys(true).unwrap_or_default()),
-        );
-        keys.into_iter().collect()
-    }
-
-    /// Returns whether a file has texts, so that other values in the same field are skipped without a
-    /// request.
-    pub(super) fn file_has_remittance_texts(&mut self, key: u128) -> bool {
-        if self.directories.contains_key(&key) {
-            return true;
-        }
-        let Some(nodes) = &self.fallback_nodes else { return false };
-        let load_keys = || nodes.list_file_keys(false).unwrap_or_default().into_iter().collect();
-        self.remote_file_keys.get_or_insert_with(load_keys).contains(&key)
-    }
-
-    pub(super) fn with_text_store<T>(
+    /// Looks up the texts of a loan repayment that was collected in parts or after its requested date. The
+    /// collecting event's id is derived from the item id and one of `days`.
+    fn find_collection(
         &mut self,
-        key: u128,
-        find: impl FnOnce(&mut FileRemittanceStore) -> std::io::Result<Option<T>>,
-    ) -> Option<T> {
-        let index = self.open_stores.iter().position(|(open_key, _)| *open_key == key);
-        let (_, mut store) = match index {
-            Some(index) => self.open_stores.remove(index),
-            None => (key, self.open_store(key)),
-        };
-        let found = store.as_mut().and_then(|store| find(store).ok().flatten());
-        self.open_stores.insert(0, (key, store));
-        self.open_stores.truncate(OPEN_STORES_MAX);
-        found
+        file: u128,
+        event: u128,
+        loan: u128,
+        days: &[Day],
+    ) -> Option<RemittanceInfo> {
+        self.lines_with_id(file, loan_index_key(file, loan)).into_iter().find_map(|number| {
+            let texts = self.line(file, number)?;
+            days.iter().find(|on| is_collection_attempt(event, texts.id, **on))?;
+            self.last_line = Some((file, number));
+            Some(texts.info)
+        })
     }
 
-    fn open_store(&self, key: u128) -> Option<FileRemittanceStore> {
-        let file_ids = FileIds::from_key(key);
-        let local = self
-            .directories
-            .get(&key)
-            .and_then(|directory| FileRemittanceStore::open(directory, file_ids).ok());
-        local.or_else(|| open_remote_text_store(self.fallback_nodes.as_ref()?, file_ids).ok()?)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::item::{FileElement, ItemOperation, PayerTexts, PaymentFileFormat};
-    use crate::texts::{FILE_NAMES, RecordWriter, build_text_index};
-    use fen_book::payment_files::BatchAcceptanceMode;
-    use fen_book::{Balances, BusinessDate, RecordNumber, Transfer, TransferId};
-    use std::fs::File;
-
-    #[test]
-    fn recent_collection_is_found_without_opening_other_files() {
-        let (directory, file_ids) = (tempfile::tempdir().unwrap(), FileIds::new("party", "M"));
-        let item = PaymentItem {
-            end_to_end_id: "C-1".to_owned(),
-            operation: ItemOperation::Repay,
-            loan_id: 77,
-            payer_texts: Some(Box::new(PayerTexts::default())),
-            ..PaymentItem::default()
-        };
-        let id = TransferId::new(FileIds::derive_id(file_ids.item_id(&item, 0), "2026-03-02 0"));
-        let mut writer = RecordWriter::new(File::create(directory.path().join(FILE_NAMES[0])).unwrap());
-        writer.append(&FileElement::Item(item), PaymentFileFormat::CreditTransfer(9)).unwrap();
-        writer.finish().unwrap();
-        build_text_index(directory.path(), file_ids, BatchAcceptanceMode::Items).unwrap();
-        for (age_days, is_found, opened_files) in
-            [(0, true, 1), (1, true, 1), (14, true, 1), (15, true, 2), (366, true, 2), (367, false, 2)]
-        {
-            let day = Day::parse("2026-03-02").unwrap().plus_days(age_days).unwrap();
-            let booked_on = BusinessDate::from(day);
-            let line = StatementLine {
-                number: RecordNumber::new(1),
-                transfer: Transfer { id, user_data_128: 77, ..Transfer::default() },
-                booked_on,
-                value_on: booked_on,
-                balances: Balances::default(),
-            };
-            let mut store = RemittanceStore::new([(file_ids.key(), directory.path().to_owned())].into());
-            store.files_with_loans = Some(vec![file_ids.key(), 5]);
-            assert_eq!(store.remittance_for_loan_posting(&line).is_some(), is_found, "{age_days}");
-            assert_eq!(store.open_stores.len(), opened_files, "{age_days}");
+    /// Returns the keys of the files that disburse or repay loans, newest first.
+    pub(super) fn files_with_loans(&mut self) -> Vec<u128> {
+        let mut files = Vec::new();
+        loop {
+            let numbers = (files.len() as u64..).take(SMALL_PARTS_PER_REQUEST);
+            let parts: Vec<TextPart> = numbers.map(|number| (TextFile::LOAN_FILES, number)).collect();
+            self.load(&parts);
+            let Some(key) = self.part(parts[0]) else { break };
+            files.push(key.parse().unwrap_or_default());
         }
+        files.reverse();
+        files
+    }
+
+    /// Returns the texts with which standing instructions were created, in order.
+    pub fn remittances_of_instructions<'n>(
+        &mut self,
+        names: impl Iterator<Item = &'n str>,
+    ) -> Vec<Option<RemittanceInfo>> {
+        let parts: Vec<TextPart> = names.map(|name| (instruction_file(name), 0)).collect();
+        let mut found = Vec::new();
+        for parts in parts.chunks(SMALL_PARTS_PER_REQUEST) {
+            self.load(parts);
+            found.extend(parts.iter().map(|part| Some(ItemTexts::decode(self.part(*part)?)?.info)));
+        }
+        found
     }
 }

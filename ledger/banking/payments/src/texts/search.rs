@@ -1,19 +1,18 @@
 //! Searches payments by remittance text, by scanning the texts of files from newest to oldest.
 //!
 //! There is no full-text index, because it would be one more place from which a payment's texts must be
-//! erased. A scan reads a bounded amount and returns a cursor for the next one. Scanning a day's payments
-//! takes a few hundredths of a second.
+//! erased. A scan reads a bounded amount and returns a cursor for the next one.
 
-use super::lookup::RemittanceStore;
-use super::store::{FileRemittanceStore, OffsetReader};
-use super::{
-    RemittanceInfo, RemittanceRecord, TAG_BLOCK, decode_record, decode_record_length, try_read_exact,
-};
+use super::{ItemTexts, RemittanceInfo, RemittanceStore};
+use fen_customers::{LINES_PER_PART, TextFile, part_of_line};
 use memchr::memmem::Finder;
-use std::io::{self, BufReader, Read as _};
 
 /// The maximum number of bytes that one scan reads. `RESULTS_MAX` limits its results.
-const SCAN_BYTES_MAX: u64 = 32 << 20;
+const SCAN_BYTES_MAX: usize = 32 << 20;
+/// The number of parts that a scan reads at a time.
+const PARTS_PER_REQUEST: usize = 12;
+/// What opening a file counts as, so that a scan of many small files is bounded too.
+const BYTES_PER_FILE: usize = 32 << 10;
 const RESULTS_MAX: usize = 50;
 /// The maximum number of search terms. Further terms are ignored.
 const SEARCH_TERMS_MAX: usize = 8;
@@ -40,7 +39,7 @@ impl SearchTerms {
         (!terms.folded_terms.is_empty()).then_some(terms)
     }
 
-    /// Writes `bytes` to `folded` in lower case. Bytes that are not UTF-8, such as a record's numbers, are copied.
+    /// Writes `bytes` to `folded` in lower case. Bytes that are not UTF-8 are copied.
     fn fold_case(&self, bytes: &[u8], folded: &mut Vec<u8>) {
         folded.clear();
         if !self.needs_unicode_folding {
@@ -81,12 +80,12 @@ fn fold_letter(letter: char) -> char {
     single(upper.to_lowercase()).unwrap_or(upper)
 }
 
-/// A search cursor: a file's key and an offset in its texts.
+/// A search cursor: a file's key and a position in it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct SearchCursor {
     /// The file's key.
     pub file_key: u128,
-    /// The offset at which to resume.
+    /// The number of the line at which to resume.
     pub offset: u64,
 }
 
@@ -99,7 +98,7 @@ pub struct TextSearchPage {
     pub next: Option<SearchCursor>,
 }
 
-impl RemittanceStore {
+impl RemittanceStore<'_> {
     /// Searches the texts of these files in order, starting at a cursor.
     pub fn search(
         &mut self,
@@ -107,70 +106,36 @@ impl RemittanceStore {
         files: &[u128],
         from: Option<SearchCursor>,
     ) -> TextSearchPage {
-        let (mut results, mut budget_bytes) = (TextSearchPage::default(), SCAN_BYTES_MAX);
+        let (mut payments, mut scanned_bytes, mut folded) = (Vec::new(), 0, Vec::new());
         let start = from.and_then(|from| files.iter().position(|key| *key == from.file_key)).unwrap_or(0);
-        for key in files.iter().skip(start) {
-            let offset = from.filter(|from| from.file_key == *key).map_or(0, |from| from.offset);
-            if budget_bytes == 0 || results.payments.len() >= RESULTS_MAX {
-                results.next = Some(SearchCursor { file_key: *key, offset });
-                break;
+        for &file_key in files.iter().skip(start) {
+            let mut offset = from.filter(|from| from.file_key == file_key).map_or(0, |from| from.offset);
+            let (file, line_count) = (TextFile::new(file_key), self.line_count(file_key).unwrap_or(0));
+            while offset < line_count {
+                let numbers = (part_of_line(offset)..=part_of_line(line_count - 1)).take(PARTS_PER_REQUEST);
+                self.load(&numbers.map(|number| (file, number)).collect::<Vec<_>>());
+                let first = offset - offset % LINES_PER_PART;
+                let lines =
+                    (first..).zip(self.part((file, part_of_line(offset))).unwrap_or_default().lines());
+                for (number, line) in lines.filter(|(number, _)| *number >= offset) {
+                    if scanned_bytes >= SCAN_BYTES_MAX || payments.len() >= RESULTS_MAX {
+                        return TextSearchPage {
+                            payments,
+                            next: Some(SearchCursor { file_key, offset: number }),
+                        };
+                    }
+                    scanned_bytes += line.len();
+                    // The first field is the id, whose digits must not match.
+                    let (_, texts) = line.split_once('\t').unwrap_or_default();
+                    if terms.matched_terms_mask(texts.as_bytes(), &mut folded) == terms.all_terms_mask() {
+                        payments.extend(ItemTexts::decode(line).map(|texts| (texts.id, texts.info)));
+                    }
+                }
+                offset = first + LINES_PER_PART;
             }
-            if !self.file_has_remittance_texts(*key) {
-                continue;
-            }
-            // Skip a file whose texts cannot be read, as statements do.
-            let scanned = self.with_text_store(*key, |store| {
-                store.scan_records(terms, offset, &mut budget_bytes, &mut results.payments).map(Some)
-            });
-            if let Some(Some(offset)) = scanned {
-                results.next = Some(SearchCursor { file_key: *key, offset });
-                break;
-            }
+            scanned_bytes += BYTES_PER_FILE;
         }
-        results
-    }
-}
-
-impl FileRemittanceStore {
-    /// Scans records from an offset. Returns the offset at which it stopped, or `None` at the end.
-    fn scan_records(
-        &mut self,
-        terms: &SearchTerms,
-        from: u64,
-        budget_bytes: &mut u64,
-        results: &mut Vec<(u128, RemittanceInfo)>,
-    ) -> io::Result<Option<u64>> {
-        let mut offset = from.max(self.first_offset);
-        let (mut items, mut bytes, mut folded, mut block_matches) = (Vec::new(), Vec::new(), Vec::new(), 0);
-        let mut records = BufReader::with_capacity(256 << 10, OffsetReader(&self.texts, offset));
-        let stopped = loop {
-            let mut header = [0; 8];
-            if !try_read_exact(&mut records, &mut header)? {
-                break None;
-            }
-            if *budget_bytes == 0 || results.len() + items.len() >= RESULTS_MAX {
-                break Some(offset);
-            }
-            bytes.resize(decode_record_length(header)?, 0);
-            records.read_exact(&mut bytes)?;
-            let matched = terms.matched_terms_mask(&bytes, &mut folded);
-            if bytes.first() == Some(&TAG_BLOCK) {
-                block_matches = matched;
-            } else if matched | block_matches == terms.all_terms_mask()
-                && let Some(RemittanceRecord::Item(item)) = decode_record(&bytes)
-            {
-                items.push(item);
-            }
-            let size = 8 + bytes.len() as u64;
-            offset += size;
-            *budget_bytes = budget_bytes.saturating_sub(size);
-        };
-        drop(records);
-        for item in items {
-            let id = item.id(self.file_ids);
-            results.push((id, self.merge_block_texts(item)?));
-        }
-        Ok(stopped)
+        TextSearchPage { payments, next: None }
     }
 }
 

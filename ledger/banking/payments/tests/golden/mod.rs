@@ -274,10 +274,9 @@ fn statements_and_notifications_match_golden_files() {
     };
     let second = Statement { lines: vec![line(8, (77, 13), (100_000, 102_575, 102_500))], ..first.clone() };
     let period = (Day::parse("2026-03-02").unwrap(), Day::parse("2026-03-02").unwrap());
-    let no_files = tempfile::tempdir().unwrap();
     let mut context = statement::StatementContext {
         today: Day::parse("2026-03-03").unwrap(),
-        payment_details: FileStore::new(no_files.path()).payer_texts(),
+        payment_details: fen_payments::texts::RemittanceStore::default(),
     };
     for (kind, name) in [
         (StatementMessageType::Statement, "statement.camt.053.xml"),
@@ -331,14 +330,8 @@ fn interrupted_standing_instruction_run_resumes_and_pays_once() {
     // The second store is on another machine and recreates the last day's file.
     let stores = ["here", "there"].map(|name| FileStore::new(dir.path().join(name)));
     for (store, expected_files) in stores.iter().zip([2, 1]) {
-        let remittance_store = &mut store.payer_texts();
-        let mut instructions = standing::StandingInstructions {
-            books: &bank,
-            file_store: store,
-            remittance_store,
-            rules: &rules,
-            today,
-        };
+        let instructions =
+            standing::StandingInstructions { books: &bank, file_store: store, rules: &rules, today };
         let next = instructions.register_due_files().unwrap();
         assert_eq!(next, Day::parse("2026-03-03"));
         let entries = bank.batches(None).unwrap();

@@ -44,23 +44,33 @@ pub(super) fn needs_outcome_fetch(store: &FileStore, entry: &BatchEntry) -> Resu
 }
 
 impl PaymentFiles<'_> {
-    /// Executes the items that are due, or returns `None` if none are. Replicates the remittance texts to all
-    /// nodes, and assigns the file's receipts to their loans.
+    /// Executes the items that are due, or returns `None` if none are. Stores the remittance texts
+    /// meanwhile, and assigns the file's receipts to their loans.
     ///
     /// # Errors
     /// After an error, completed work is kept and a retry resumes.
     pub fn execute_due_items(&self, entry: &BatchEntry) -> Result<Option<RunResult>, PaymentFilesError> {
-        let mut finished = None;
-        if is_runnable(entry) || needs_outcome_fetch(&self.store, entry)? {
+        let execute = || -> Result<_, PaymentFilesError> {
+            if !is_runnable(entry) && !needs_outcome_fetch(&self.store, entry)? {
+                return Ok(None);
+            }
             let stored = self.store.open_entry(entry)?;
             let (day, _) = current_local_day_and_minute(&stored.rules);
             let mut on_progress = |progress: &BatchProgress| {
                 self.report_progress(FileProgressEvent::Progress(&entry.file, progress));
             };
-            finished = Some(stored.execute(&self.ledger, entry, day, &mut on_progress)?);
-        }
-        if self.is_stored_locally(entry) {
-            self.report_replication_failures(self.replicate_texts(entry));
+            Ok(Some(stored.execute(&self.ledger, entry, day, &mut on_progress)?))
+        };
+        // The payments do not wait for their texts.
+        let (store, customers) = (&self.store, self.customers.as_deref());
+        let (finished, stored) = std::thread::scope(|scope| {
+            let storing =
+                scope.spawn(|| customers.map_or(Ok(()), |file| store.store_texts(&entry.file, file)));
+            (execute(), storing.join().expect("storing texts does not panic"))
+        });
+        let finished = finished?;
+        if let Err(error) = stored {
+            self.report_progress(FileProgressEvent::TextsNotStored(&error.to_string()));
         }
         if finished.is_some_and(|run| run.has_receipts) {
             self.match_receipts(Some(entry.file.key))?;

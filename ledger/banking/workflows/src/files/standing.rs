@@ -2,17 +2,19 @@
 
 use super::{EraseRemittanceTextsResult, PaymentFiles, PaymentFilesError, current_local_day_and_minute};
 use fen_book::payment_files::{BatchOperation, BatchStatus, InstructionFilter, StandingInstructionListing};
+use fen_customers::TextRequest;
 use fen_payments::file_store::FileStoreError;
 use fen_payments::ledger::PaymentLedger as _;
 use fen_payments::rules::PaymentFileRules;
 use fen_payments::run::RunError;
 use fen_payments::standing::{Recurrence, RegistrationSummary, StandingInstructions};
+use fen_payments::texts::instruction_file;
 use fen_terms::Day;
 use std::fs::File;
 use std::path::Path;
 
 impl PaymentFiles<'_> {
-    /// Creates standing instructions from a file's items. Replicates their remittance texts to all nodes.
+    /// Creates standing instructions from a file's items, and stores their remittance texts.
     ///
     /// # Errors
     /// Returns an error if the file is rejected or a ledger request fails. A retry resumes.
@@ -24,14 +26,8 @@ impl PaymentFiles<'_> {
     ) -> Result<RegistrationSummary, PaymentFilesError> {
         let today = self.business_date()?.unwrap_or_else(|| current_local_day_and_minute(rules).0);
         let file = File::open(path).map_err(|error| FileStoreError::Io(path.to_owned(), error))?;
-        let created = StandingInstructions {
-            books: &self.ledger,
-            file_store: &self.store,
-            remittance_store: &mut self.remittance_store(),
-            rules,
-            today,
-        }
-        .register(file, recurring);
+        let created = StandingInstructions { books: &self.ledger, file_store: &self.store, rules, today }
+            .register(file, recurring, self.customer_file()?);
         let created = created.map_err(|error| match error {
             RunError::InvalidFile(error) => FileStoreError::Rejected(error).into(),
             RunError::Ledger(error) => PaymentFilesError::Ledger(error),
@@ -39,9 +35,6 @@ impl PaymentFiles<'_> {
                 PaymentFilesError::RunInterrupted(error)
             }
         })?;
-        if let Some(nodes) = &self.remittance_nodes {
-            self.report_replication_failures(self.store.replicate_instruction_texts(&created, &**nodes));
-        }
         Ok(created)
     }
 
@@ -68,18 +61,22 @@ impl PaymentFiles<'_> {
         if is_done { Ok(status) } else { Err(PaymentFilesError::Rejected(status)) }
     }
 
-    /// Erases an instruction's remittance texts, locally and on all nodes. Payments that it already made
+    /// Erases an instruction's remittance texts. Payments that it already made
     /// still show them until the texts of their own files are erased.
     ///
     /// # Errors
-    /// Returns an error if the disk fails or no node is reachable.
+    /// Returns an error if a request fails.
     pub fn erase_standing_instruction_texts(
         &self,
         name: &str,
     ) -> Result<EraseRemittanceTextsResult, PaymentFilesError> {
-        let (unerased_nodes, had_texts) =
-            self.store.erase_instruction(name, false, self.remittance_nodes.as_ref())?;
-        Ok(EraseRemittanceTextsResult { had_texts, unerased_nodes })
+        let (customers, file) = (self.customer_file()?, instruction_file(name));
+        self.store_all_texts()?;
+        let had_texts = customers.read_parts(&[(file, 0)])?[0].is_some();
+        if had_texts {
+            customers.change_texts(TextRequest::EraseFile(file))?;
+        }
+        Ok(EraseRemittanceTextsResult { had_texts, ..EraseRemittanceTextsResult::default() })
     }
 
     /// Registers the standing instruction files up to the business date. Returns the next date on which an
@@ -92,14 +89,7 @@ impl PaymentFiles<'_> {
         rules: &PaymentFileRules,
     ) -> Result<Option<Day>, PaymentFilesError> {
         let Some(today) = self.business_date()? else { return Ok(None) };
-        let remittance_store = &mut self.remittance_store();
-        Ok(StandingInstructions {
-            books: &self.ledger,
-            file_store: &self.store,
-            remittance_store,
-            rules,
-            today,
-        }
-        .register_due_files()?)
+        Ok(StandingInstructions { books: &self.ledger, file_store: &self.store, rules, today }
+            .register_due_files()?)
     }
 }

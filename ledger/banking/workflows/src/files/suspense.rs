@@ -103,6 +103,7 @@ impl PaymentFiles<'_> {
                 Ok(unexplained != 0 || has_reversals)
             })?;
         }
+        store.check_readable()?;
         receipts.reverse();
         Ok(receipts)
     }

@@ -1,24 +1,38 @@
-//! The remittance texts of payment files: their replication to the nodes, their erasure, and their form on a statement.
+//! The remittance texts of payment files: their storage, their erasure, and their form on a statement.
 
-use super::{FileProgressEvent, PaymentFiles, PaymentFilesError};
+use super::{PaymentFiles, PaymentFilesError};
 use crate::customer::{customer_accounts, customer_number, first_unsettled_obligation, loans_with_ledgers};
 use fen_book::Account;
 use fen_book::payment_files::BatchEntry;
 use fen_connection::{ConnectionError, ErrorCode};
-use fen_customers::{CustomerDetails, CustomerFile, CustomerRequest, DetailField, description_keys};
-use fen_ledger::lookup::customer_of;
+use fen_customers::{
+    CUSTOMERS_PER_REQUEST_MAX, CustomerFile, TextFile, TextRequest, displayed_description_keys,
+};
+use fen_ledger::EntryKind;
 use fen_payments::ids::FileIds;
 use fen_payments::item::PaymentItem;
-use fen_payments::texts::{ErasedPayment, RemittanceInfo, RemittanceStore, erase_texts_on_nodes};
-use std::collections::HashMap;
+use fen_payments::texts::{RemittanceInfo, RemittanceStore, instruction_file};
+use fen_terms::Day;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The result of erasing remittance texts.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub struct EraseRemittanceTextsResult {
     /// Whether there were any remittance texts to erase.
     pub had_texts: bool,
-    /// The nodes that still have the texts, each with the reason.
+    /// The places that still have the texts, each with the reason.
     pub unerased_nodes: Vec<String>,
+    /// What the bank must keep of an erased customer.
+    pub retained: Option<RetainedPayments>,
+}
+
+/// A customer's payments with other banks. The interbank service keeps their parties for its retention period.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct RetainedPayments {
+    /// Their number.
+    pub count: usize,
+    /// The day on which the last was booked, from which the period runs.
+    pub last_on: Day,
 }
 
 impl EraseRemittanceTextsResult {
@@ -44,116 +58,120 @@ impl EraseRemittanceTextsResult {
 }
 
 impl PaymentFiles<'_> {
-    /// Returns the store of remittance texts, covering local files and those on the nodes.
-    pub fn remittance_store(&self) -> RemittanceStore {
-        self.store.payer_texts().with_nodes(self.remittance_nodes.clone())
+    pub(super) fn customer_file(&self) -> Result<&dyn CustomerFile, ConnectionError> {
+        self.customers
+            .as_deref()
+            .ok_or_else(|| ConnectionError::invalid_request("there is no customer file".to_owned()))
     }
 
-    /// Replicates a local file's remittance texts to all cluster nodes that lack them, and returns the nodes
-    /// that failed. Payments do not depend on this.
+    /// Returns a lookup of remittance texts.
+    pub fn remittance_store(&self) -> RemittanceStore<'_> {
+        RemittanceStore::new(self.customers.as_deref())
+    }
+
+    /// Moves the staged texts of all files in the directory into the customer file.
     ///
     /// # Errors
-    /// Returns an error if the file is not stored locally or no node is reachable.
-    pub fn replicate_texts(&self, entry: &BatchEntry) -> Result<Vec<String>, PaymentFilesError> {
-        let Some(nodes) = &self.remittance_nodes else { return Ok(Vec::new()) };
-        Ok(self.store.open_entry(entry)?.replicate_remittance_texts(&**nodes)?)
+    /// Returns an error if the disk or a request fails. A retry resumes.
+    pub fn store_all_texts(&self) -> Result<(), PaymentFilesError> {
+        Ok(self.store.store_all_texts(&self.ledger, self.customer_file()?)?)
     }
 
-    pub(super) fn report_replication_failures(&self, result: Result<Vec<String>, impl ToString>) {
-        let missing = result.map_or_else(|error| error.to_string(), |missing| missing.join("; "));
-        if !missing.is_empty() {
-            self.report_progress(FileProgressEvent::NotReplicated(&missing));
-        }
-    }
-
-    /// Erases the remittance texts of a finished file, locally and on all nodes: those of one payment, by
-    /// end-to-end id, or all of them.
+    /// Like [`Self::store_all_texts`], for one file. Executing the file does this too.
     ///
     /// # Errors
-    /// Returns an error if the file is stored neither locally nor on the nodes, or the disk fails.
+    /// Same as [`Self::store_all_texts`].
+    pub fn store_texts(&self, entry: &BatchEntry) -> Result<(), PaymentFilesError> {
+        Ok(self.store.store_texts(&entry.file, self.customer_file()?)?)
+    }
+
+    /// Erases the remittance texts of a finished file, and its local copy: those of one payment, by end-to-end id, or
+    /// all of them.
+    ///
+    /// # Errors
+    /// Returns an error if the disk or a request fails. A retry resumes.
     pub fn erase_remittance_texts(
         &self,
         entry: &BatchEntry,
         payment: Option<&str>,
     ) -> Result<EraseRemittanceTextsResult, PaymentFilesError> {
+        self.store_texts(entry)?;
         let item = payment.map(|id| PaymentItem { end_to_end_id: id.to_owned(), ..PaymentItem::default() });
-        let erased_locally = match self.store.open_entry(entry) {
-            Ok(stored) => stored.erase_remittance_texts(item.as_ref())?,
-            Err(error) if self.remittance_nodes.is_none() => return Err(error.into()),
-            Err(_not_local) => false,
-        };
-        let Some(nodes) = &self.remittance_nodes else {
-            return Ok(EraseRemittanceTextsResult { had_texts: erased_locally, unerased_nodes: Vec::new() });
-        };
-        let ids = FileIds::from_key(entry.file.key);
-        let payment = item.map(|item| ErasedPayment::item(ids.item_id(&item, 0)));
-        let (unerased_nodes, erased_on_nodes) = erase_texts_on_nodes(nodes, ids, payment)?;
-        Ok(EraseRemittanceTextsResult { had_texts: erased_locally || erased_on_nodes, unerased_nodes })
+        let stored = self.store.open_entry(entry).ok();
+        let mut had_texts = stored.map_or(Ok(false), |stored| stored.delete_copy(item.as_ref()))?;
+        let (mut texts, key) = (self.remittance_store(), entry.file.key);
+        if let Some(item) = item {
+            let lines = texts.lines_with_id(key, FileIds::from_key(key).item_id(&item, 0));
+            had_texts |= !lines.is_empty();
+            self.erase_lines(entry, &lines)?;
+        } else {
+            had_texts |= texts.line_count(key).is_some();
+            self.customer_file()?.change_texts(TextRequest::EraseFile(TextFile::new(key)))?;
+        }
+        texts.check()?;
+        Ok(EraseRemittanceTextsResult { had_texts, ..EraseRemittanceTextsResult::default() })
     }
 
-    /// The first step of erasing a customer: [`Self::erase_texts_of_customer`], and other payers' descriptions that name
-    /// the customer. It does nothing for one who has obligations and no readable record. The record is erased last, so
-    /// that an interrupted erasure can be repeated. If the caller has no right to change payment files, the result names
-    /// them as not erased.
+    /// Erases distinct lines of a file. If they are all its lines, one tombstone is enough.
+    fn erase_lines(&self, entry: &BatchEntry, lines: &[u64]) -> Result<(), ConnectionError> {
+        let (customers, file) = (self.customer_file()?, TextFile::new(entry.file.key));
+        if lines.len() as u64 == entry.file.items {
+            return customers.change_texts(TextRequest::EraseFile(file));
+        }
+        let mut requests = lines.chunks(CUSTOMERS_PER_REQUEST_MAX);
+        requests.try_for_each(|lines| customers.change_texts(TextRequest::EraseLines(file, lines.to_vec())))
+    }
+
+    /// The first step of erasing a customer: other payers' descriptions that name the customer, and
+    /// [`Self::erase_texts_of_customer`]. It does nothing for one who has obligations and no readable record. The record is
+    /// erased last, so that an interrupted erasure can be repeated. If the caller has no right to change payment files, the
+    /// result names them as not erased.
     ///
     /// # Errors
     /// Same as [`Self::erase_texts_of_customer`].
-    pub fn erase_customer(
-        &self,
-        customers: &dyn CustomerFile,
-        customer: u64,
-    ) -> Result<EraseRemittanceTextsResult, PaymentFilesError> {
+    pub fn erase_customer(&self, customer: u64) -> Result<EraseRemittanceTextsResult, PaymentFilesError> {
         let (details, accounts) =
-            (customers.lookup_details(customer)?, customer_accounts(self.ledger.0, customer)?);
+            (self.customer_file()?.lookup_details(customer)?, customer_accounts(self.ledger.0, customer)?);
         if details.is_none() && first_unsettled_obligation(self.ledger.0, &accounts)?.is_some() {
             return Ok(EraseRemittanceTextsResult::default());
         }
-        let erased = self.erase_texts_of_customer(customer).and_then(|result| {
-            if let Some(details) = &details {
-                self.redact_received_descriptions(customers, &accounts, details)?;
-            }
-            Ok(result)
-        });
-        match erased {
-            Err(error) if error.is_permission_denied() => Ok(EraseRemittanceTextsResult {
-                had_texts: false,
+        let retained = self.erase_mentions(customer, &accounts)?;
+        let erased = match self.erase_texts_of_customer(customer) {
+            Err(error) if error.is_permission_denied() => EraseRemittanceTextsResult {
                 unerased_nodes: vec![format!("payment files and standing instructions: {error}")],
-            }),
-            result => result,
-        }
+                ..EraseRemittanceTextsResult::default()
+            },
+            result => result?,
+        };
+        Ok(EraseRemittanceTextsResult { retained, ..erased })
     }
 
-    /// Replaces the descriptions of a customer's receipts that name the customer. They are under their payers' keys.
-    fn redact_received_descriptions(
+    /// Erases the descriptions of a customer's receipts that name the customer. Returns the payments that must be kept,
+    /// which the same pass over the statements finds.
+    fn erase_mentions(
         &self,
-        customers: &dyn CustomerFile,
+        customer: u64,
         accounts: &[Account],
-        details: &CustomerDetails,
-    ) -> Result<(), PaymentFilesError> {
+    ) -> Result<Option<RetainedPayments>, PaymentFilesError> {
+        let (mut interbank_payments, mut last_on) = (BTreeSet::new(), None);
         for account in accounts {
             self.visit_statement(account.id, |lines| {
-                let mut received = Vec::new();
-                for transfer in lines.iter().map(|line| &line.transfer) {
-                    let payer = customer_of(transfer.debit_account_id);
-                    if let Some(payer) = payer.filter(|payer| *payer != customer_number(account.id.get())) {
-                        let ids = [transfer.id, transfer.pending_id].into_iter().filter(|id| !id.is_zero());
-                        received
-                            .extend(ids.flat_map(|id| description_keys(id.get())).map(|key| (key, payer)));
+                let mut keys = Vec::new();
+                for line in lines {
+                    if matches!(EntryKind::of(&line.transfer), EntryKind::Interbank(_)) {
+                        interbank_payments.insert(line.transfer.user_data_128);
+                        last_on = last_on.max(line.booked_on.day());
+                    } else if line.transfer.credit_account_id == account.id {
+                        keys.extend(BTreeSet::from(displayed_description_keys(&line.transfer)));
                     }
                 }
-                let keys: Vec<u64> = received.iter().map(|(key, _)| *key).collect();
-                for ((payment, payer), text) in
-                    received.into_iter().zip(customers.lookup_payment_purposes(&keys)?)
-                {
-                    if text.is_some_and(|text| names_customer(&text, details)) {
-                        let text = REDACTED_TEXT.to_owned();
-                        customers.execute(CustomerRequest::SetPaymentPurpose { payment, payer, text })?;
-                    }
+                for payments in keys.chunks(CUSTOMERS_PER_REQUEST_MAX).map(<[u64]>::to_vec) {
+                    self.customer_file()?.change_texts(TextRequest::EraseMentions { customer, payments })?;
                 }
                 Ok(true)
             })?;
         }
-        Ok(())
+        Ok(last_on.map(|last_on| RetainedPayments { count: interbank_payments.len(), last_on }))
     }
 
     /// Cancels the standing instructions that a customer pays, and erases the texts of all instructions and payment
@@ -166,6 +184,7 @@ impl PaymentFiles<'_> {
         customer: u64,
     ) -> Result<EraseRemittanceTextsResult, PaymentFilesError> {
         let instructions = self.list_standing_instructions()?.found;
+        self.store_all_texts()?;
         let accounts = customer_accounts(self.ledger.0, customer)?;
         let loans = loans_with_ledgers(self.ledger.0, &accounts)?;
         let loans: Vec<u128> = loans.iter().filter_map(|(_, loan)| loan.id.parse().ok()).collect();
@@ -181,80 +200,49 @@ impl PaymentFiles<'_> {
                     .or_else(|_unnamed| self.cancel_standing_instruction(name, "erasure"))?;
             }
             if is_payer || is_borrower || is_own(instruction.credit_account_id.get()) {
-                let (unerased_nodes, _) =
-                    self.store.erase_instruction(name, true, self.remittance_nodes.as_ref())?;
-                result.unerased_nodes.extend(unerased_nodes);
+                self.customer_file()?.change_texts(TextRequest::EraseFile(instruction_file(name)))?;
                 result.had_texts = true;
             }
         }
-        let (mut payments, mut remote_files) = (Vec::new(), HashMap::new());
+        let is_involved = |item: &PaymentItem| {
+            is_own(item.debit_account_id) || is_own(item.credit_account_id) || loans.contains(&item.loan_id)
+        };
+        let mut posted = self.posted_lines(&accounts)?;
         for entry in self.list_files()? {
+            let mut lines = posted.remove(&entry.file.key).unwrap_or_default();
+            // Only the file itself shows the items that were not posted.
             if let Ok(stored) = self.store.open_entry(&entry) {
-                let erased = stored.erase_texts_of(&is_own, &loans)?;
-                payments.extend(erased.into_iter().map(|payment| (entry.file.key, payment)));
-            } else {
-                remote_files.insert(entry.file.key, entry);
+                lines.extend(stored.find_positions(&is_involved)?);
+                if !lines.is_empty() {
+                    stored.delete_copy(None)?;
+                }
+            }
+            if !lines.is_empty() {
+                self.erase_lines(&entry, &Vec::from_iter(lines))?;
+                result.had_texts = true;
             }
         }
-        if let Some(nodes) = &self.remittance_nodes {
-            payments.extend(self.posted_payments(&accounts, &remote_files)?);
-            for (key, payment) in &payments {
-                result
-                    .unerased_nodes
-                    .extend(erase_texts_on_nodes(nodes, FileIds::from_key(*key), Some(*payment))?.0);
-            }
-        }
-        result.had_texts |= !payments.is_empty();
-        result.unerased_nodes.sort_unstable();
-        result.unerased_nodes.dedup();
         Ok(result)
     }
 
-    /// Returns the transfers that some files have posted to some accounts, each with its file's key.
-    fn posted_payments(
-        &self,
-        accounts: &[Account],
-        files: &HashMap<u128, BatchEntry>,
-    ) -> Result<Vec<(u128, ErasedPayment)>, PaymentFilesError> {
-        let mut payments = Vec::new();
-        for account in accounts.iter().filter(|_| !files.is_empty()) {
+    /// Returns the lines whose texts the statements of some accounts show, by file.
+    fn posted_lines(&self, accounts: &[Account]) -> Result<BTreeMap<u128, BTreeSet<u64>>, PaymentFilesError> {
+        let (mut texts, mut posted) = (self.remittance_store(), BTreeMap::<_, BTreeSet<_>>::new());
+        for account in accounts {
             self.visit_statement(account.id, |lines| {
-                payments.extend(lines.iter().filter_map(|line| {
-                    let file = &files.get(&line.transfer.user_data_128)?.file;
-                    let is_payer = line.transfer.debit_account_id == account.id;
-                    let includes_block = is_payer != file.format.starts_with("pain.008");
-                    Some((file.key, ErasedPayment::exactly(line.transfer.id.get(), includes_block)))
-                }));
+                for line in lines {
+                    if let Some((file, number)) =
+                        texts.remittance_for_statement_line(line).and(texts.last_line())
+                    {
+                        posted.entry(file).or_default().insert(number);
+                    }
+                }
                 Ok(true)
             })?;
         }
-        Ok(payments)
+        texts.check()?;
+        Ok(posted)
     }
-}
-
-/// Takes the place of a text that named an erased customer.
-const REDACTED_TEXT: &str = "***";
-
-/// Returns whether a text has a word of a customer's names, or one of their other details in full.
-fn names_customer(text: &str, details: &CustomerDetails) -> bool {
-    let text = text.to_lowercase();
-    // Only Latin letters and digits continue a word, because Chinese has no spaces.
-    let has = |part: &str| {
-        let is_word = |ch: char| ch.is_ascii_alphanumeric();
-        let is_whole = |start: usize| {
-            !(part.starts_with(is_word) && text[..start].ends_with(is_word)
-                || part.ends_with(is_word) && text[start + part.len()..].starts_with(is_word))
-        };
-        part.len() > 1 && text.match_indices(part).any(|(start, _)| is_whole(start))
-    };
-    DetailField::ALL.into_iter().filter(|field| *field != DetailField::Notes).any(|field| {
-        let value = details.get(field).to_lowercase();
-        if matches!(field, DetailField::Name | DetailField::OtherName) {
-            value.split(|ch: char| !ch.is_alphanumeric()).any(has)
-        } else {
-            has(&value)
-        }
-    })
 }
 
 /// Maximum length of a displayed payment narrative.
@@ -283,24 +271,4 @@ pub fn to_narrative(text: &str) -> Option<String> {
     let truncated: String = all.chars().take(NARRATIVE_CHARACTERS_MAX).collect();
     Some(if truncated.len() < all.len() { truncated + "..." } else { truncated })
         .filter(|reason| !reason.is_empty())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn text_names_a_customer_by_a_whole_word_or_detail() {
-        let details = CustomerDetails::default()
-            .with(DetailField::Name, "Ray J. Müller")
-            .with(DetailField::OtherName, "李娜")
-            .with(DetailField::Phone, "555 0100")
-            .with(DetailField::Notes, "rent");
-        for text in ["Rent for RAY", "müller, flat 7", "给李娜的房租", "Call 555 0100."] {
-            assert!(names_customer(text, &details), "{text}");
-        }
-        for text in ["Disk array", "Rent, block J", "Invoice 555", "房租", ""] {
-            assert!(!names_customer(text, &details), "{text}");
-        }
-    }
 }

@@ -46,3 +46,4 @@ cli-customer-telephone = telephone
 cli-customer-identity = identity
 cli-customer-other-name = other name
 cli-customer-customer = customer
+cli-customer-interbank-payments-are-retained = Retained by law: the names and accounts in payments with other banks ({ $count }), until retention_days of fen-interbank has passed after { $last_on }.

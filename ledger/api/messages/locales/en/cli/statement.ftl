@@ -27,3 +27,4 @@ cli-statement-closing-balance = closing balance
 cli-statement-opening-balance = opening balance
 cli-statement-counterparty = counterparty
 cli-statement-booked = booked
+cli-statement-texts-are-missing = the statement lacks some descriptions: { $reason }

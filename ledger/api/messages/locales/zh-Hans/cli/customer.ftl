@@ -46,3 +46,4 @@ cli-customer-telephone = 电话
 cli-customer-identity = 证件号码
 cli-customer-other-name = 其他姓名
 cli-customer-customer = 客户号
+cli-customer-interbank-payments-are-retained = 依法保留：{ $count } 笔跨行支付中的姓名和账号，保留至 { $last_on } 之后 fen-interbank 的 retention_days 期满。

@@ -27,3 +27,4 @@ cli-statement-closing-balance = 期末余额
 cli-statement-opening-balance = 期初余额
 cli-statement-counterparty = 对方账户
 cli-statement-booked = 记账日
+cli-statement-texts-are-missing = 对账单缺少部分说明：{ $reason }
