@@ -73,7 +73,7 @@ pub(crate) async fn stop_shard(cluster: &TestCluster, shard: u32) {
 }
 
 /// Restarts the replicas that [`stop_shard`] has stopped, together with their nodes.
-async fn restart_shard(cluster: &mut TestCluster, shard: u32) {
+pub(crate) async fn restart_shard(cluster: &mut TestCluster, shard: u32) {
     for node in [0, 1] {
         cluster.stop(node).await;
         let data_dir = &cluster.configs[node].data_dir;

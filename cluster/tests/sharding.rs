@@ -12,6 +12,7 @@ mod first_date;
 mod guarantee_calls;
 mod lending;
 mod loan_ids;
+mod loan_payments;
 mod random;
 mod random_security;
 mod random_splits;

@@ -7,6 +7,7 @@ use crate::error::LedgerResult;
 use crate::history;
 use crate::past::HistorySource;
 use crate::statement::LINES_MAX;
+use fen_book::clearing::to_submitted_transfer;
 use fen_book::loan::codes::{DAY_END_CODE, EVENT_CODE};
 use fen_book::loan::control::Role;
 use fen_book::microfinance::{TAKINGS_DISBURSEMENT_CODE, TAKINGS_WRITE_OFF_CODE};
@@ -75,7 +76,12 @@ pub fn loan_postings(
         let found = history::query(past, &filter)?;
         let last = found.last().map(|transfer| transfer.timestamp);
         let is_last_page = found.len() < usize::try_from(filter.limit).unwrap_or(usize::MAX);
-        postings.extend(found.into_iter().filter(|transfer| loan_statement_entry(transfer).is_some()));
+        postings.extend(
+            found
+                .iter()
+                .map(to_submitted_transfer)
+                .filter(|transfer| loan_statement_entry(transfer).is_some()),
+        );
         postings.truncate(usize::try_from(limit).unwrap_or(usize::MAX));
         let is_full = postings.len() == usize::try_from(limit).unwrap_or(usize::MAX);
         let Some(last) = last.filter(|_| !is_last_page && !is_full) else { return Ok(postings) };

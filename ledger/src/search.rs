@@ -133,7 +133,12 @@ impl TransferSearch {
     /// lacks the payee, so it matches any payee of the named payer, and the caller must check that.
     pub fn matches(&self, transfer: &Transfer) -> bool {
         let names_account = self.named_accounts().next().is_some();
-        if is_clearing(transfer.debit_account_id) && !names_account {
+        let is_hidden = if transfer.is_loan_posting() {
+            transfer.is_reported_by_other_shard() && self.customer_account().is_none()
+        } else {
+            is_clearing(transfer.debit_account_id) && !names_account
+        };
+        if is_hidden {
             return false;
         }
         let transfer = &to_submitted_transfer(transfer);

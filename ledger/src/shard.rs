@@ -12,7 +12,6 @@ use fen_book::id_homes::{IdOwner, IdRegistration};
 use fen_book::loan::command::LoanReply;
 use fen_book::loan::day_end::DayEndReply;
 use fen_book::pages::LoadedPage;
-use fen_book::side::{SideAction, SideResult};
 use fen_book::snapshot::{Header, Restore, StoredIndexSource, Table, TablePage};
 use fen_book::{
     AccountId, Behaviour, Book, Chunk, Command, CrossShardFacts, DayEndTask, Prefetch, QueryFilter,
@@ -288,19 +287,18 @@ impl Shard {
         Ok(owners)
     }
 
-    /// Applies an entry with a side of a chain. See [`Book::apply_side`].
+    /// Applies an entry with a side of a transaction, such as [`Book::apply_side`], which reads the records that `command` would.
     ///
     /// # Errors
     /// See [`Shard::apply`].
-    pub fn apply_side(
+    pub fn apply_side<T>(
         &mut self,
-        side: (SideAction, &[Transfer]),
-        last: Timestamp,
+        command: &Command<'_>,
         facts: &CrossShardFacts,
-    ) -> LedgerResult<SideResult> {
-        let prefetch = self.prefetch(&Command::CreateTransfers(side.1), facts)?;
-        let result =
-            self.catch_storage_failure(|shard| shard.book.apply_side(side, last, &prefetch, facts))?;
+        apply: impl FnOnce(&mut Book, &Prefetch) -> T,
+    ) -> LedgerResult<T> {
+        let prefetch = self.prefetch(command, facts)?;
+        let result = self.catch_storage_failure(|shard| apply(&mut shard.book, &prefetch))?;
         self.last_applied_index = LogIndex::new(self.last_applied_index.get() + 1);
         Ok(result)
     }

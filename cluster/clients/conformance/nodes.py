@@ -193,7 +193,7 @@ class SecureNode:
         self._directory.mkdir()
         root, log = self._directory / "root", self._directory / "log"
         with log.open("w") as output:
-            command = [str(self._fen), "dev", "--nodes", "1", "--data", str(root), "--port", str(self._port)]
+            command = [str(self._fen), "dev", "--nodes", "1", "--shards", "1", "--data", str(root), "--port", str(self._port)]
             process = subprocess.Popen(command, stdout=output, stderr=output)
         try:
             deadline = time.monotonic() + STARTUP_SECONDS

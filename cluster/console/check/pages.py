@@ -60,7 +60,7 @@ class Bank:
 
     def __init__(self, fen: str, folder: Path):
         self.fen, self.folder = fen, folder
-        command = [fen, "dev", "--data", str(folder), "--port", str(PORT)]
+        command = [fen, "dev", "--shards", "1", "--data", str(folder), "--port", str(PORT)]
         self.nodes = subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True)
         assert self.nodes.stdout
         links = (re.search(r"http://(\S+?)(/console/login/\S+)", line) for line in self.nodes.stdout)

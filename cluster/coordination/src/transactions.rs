@@ -6,6 +6,7 @@ use fen_base::entry_batch::PackedCommand;
 use fen_base::error::ServeError;
 use fen_base::peer_request::PeerRequest;
 use fen_book::home::Slot;
+use fen_book::loan::status::LoanStatus;
 use fen_book::{CreateTransferStatus, TimestampedStatus, TransferId};
 use fen_node::router::ShardRouter;
 use fen_raft::GroupId;
@@ -28,6 +29,23 @@ const PAUSE_MAX: Duration = Duration::from_millis(100);
 struct RoutedShards<'a> {
     router: &'a ShardRouter,
     deadline: Instant,
+}
+
+impl<'a> RoutedShards<'a> {
+    /// Fails if a shard is known to be lost. Funds that are claimed for a lost decider stay in doubt until it returns.
+    async fn for_transactions(
+        router: &'a ShardRouter,
+        transactions: &[Transaction],
+        deadline: Instant,
+    ) -> Result<Self, ServeError> {
+        let shards = transactions
+            .iter()
+            .flat_map(|one| one.party().map(|party| party.shard).into_iter().chain([one.decider]));
+        let lost: BTreeSet<GroupId> =
+            shards.map(GroupId).filter(|group| router.fail_fast_limiter().has_outage(*group)).collect();
+        router.require_available_shards(lost, deadline).await?;
+        Ok(Self { router, deadline })
+    }
 }
 
 impl Shards for RoutedShards<'_> {
@@ -63,12 +81,17 @@ pub async fn post_chains(
     chains: &[Transaction],
     deadline: Instant,
 ) -> Result<Vec<TimestampedStatus<CreateTransferStatus>>, ServeError> {
-    // Funds that are claimed for a lost decider stay in doubt until it returns.
-    let deciders = chains.iter().map(|chain| GroupId(chain.decider));
-    let lost: BTreeSet<GroupId> =
-        deciders.filter(|group| router.fail_fast_limiter().has_outage(*group)).collect();
-    router.require_available_shards(lost, deadline).await?;
-    coordinator::post_chains(&RoutedShards { router, deadline }, chains).await
+    coordinator::post_chains(&RoutedShards::for_transactions(router, chains, deadline).await?, chains).await
+}
+
+/// Like [`post_chains`], for loan events.
+pub async fn post_loan_events(
+    router: &ShardRouter,
+    events: &[Transaction],
+    deadline: Instant,
+) -> Result<Vec<TimestampedStatus<LoanStatus>>, ServeError> {
+    coordinator::post_loan_events(&RoutedShards::for_transactions(router, events, deadline).await?, events)
+        .await
 }
 
 /// Runs until the node stops.

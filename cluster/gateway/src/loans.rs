@@ -2,6 +2,7 @@
 
 mod day_end;
 pub(super) mod first_date;
+mod remote_accounts;
 
 use super::locate::{IdWithShardHint, split_at_id_conflicts};
 use super::placement::shard_of_customer;
@@ -91,7 +92,7 @@ impl Gateway {
                 .into_iter()
                 .zip(run.iter().cloned())
                 .collect();
-            results.extend(self.submit_operations(routed, None, call).await?);
+            results.extend(self.submit_routed_loan_events(&directory, routed, call).await?);
         }
         if lacks_business_date(&directory) && orders.iter().any(|order| order.act.opening().is_some()) {
             self.share_unexpected_first_date(&directory, &results, call).await;
@@ -140,7 +141,7 @@ impl Gateway {
     }
 
     /// Routes each command to its loan's shard if the loan exists; otherwise to the borrower's shard, to the
-    /// shard on which an earlier command opens the loan, or to the id's home shard. A waiver or reversal
+    /// shard on which an earlier command opens the loan, to its account's or to the id's home shard. A waiver or reversal
     /// without a loan id goes to the shard of the event that it refers to.
     pub(super) async fn route_loan_events(
         &self,
@@ -188,8 +189,9 @@ impl Gateway {
                 Some(_) => directory.shard_of_owner(OwningCustomer::BANK),
                 None => directory.home_shard_of(order.loan_id.get()),
             };
-            let group =
-                existing.or_else(|| account_shard(order)).or_else(opening_shard).unwrap_or_else(fallback);
+            let borrower_shard = || account_shard(order).filter(|_| order.act.opening().is_some());
+            let likely = || borrower_shard().or_else(opening_shard).or_else(|| account_shard(order));
+            let group = existing.or_else(likely).unwrap_or_else(fallback);
             if let Some(id) = opened_loan_id(order) {
                 opened.entry(id).or_insert(group);
             }

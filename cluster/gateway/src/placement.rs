@@ -3,7 +3,7 @@
 use fen_api::wire;
 use fen_base::error::ServeError;
 use fen_book::AccountId;
-use fen_book::home::{Home, home};
+use fen_book::home::{Home, SLOTS, Slot, home};
 use fen_node::directory::Directory;
 use fen_raft::GroupId;
 use std::collections::BTreeMap;
@@ -21,6 +21,17 @@ pub(super) fn first_shard(directory: &Directory) -> Option<GroupId> {
 /// Returns the shard of a customer's account, or `None` for an account without a slot, such as the bank's.
 pub(super) fn shard_of_customer(directory: &Directory, account: AccountId) -> Option<GroupId> {
     directory.shard_of_slot(home(account).slot()?)
+}
+
+/// Returns one slot of each shard that no split is moving.
+pub(super) fn stable_slot_by_shard(directory: &Directory) -> BTreeMap<u32, Slot> {
+    let mut slots = BTreeMap::new();
+    for slot in (0..SLOTS).filter_map(Slot::from_number).filter(|slot| !directory.is_slot_moving(*slot)) {
+        if let Some(shard) = directory.shard_of_slot(slot) {
+            slots.entry(shard.0).or_insert(slot);
+        }
+    }
+    slots
 }
 
 pub(super) fn home_of_wire_id(account: wire::Uint128) -> Home {

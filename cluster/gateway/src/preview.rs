@@ -200,6 +200,10 @@ impl Gateway {
             ));
         }
         let group = sole_shard(directory, self.route_loan_events(directory, &events, call).await?)?;
+        let routed: Vec<_> = events.into_iter().map(|event| (group, event)).collect();
+        if self.remote_parties(directory, &routed, call).await?.iter().any(Option::is_some) {
+            return Err(spans_shards_error("this loan payment"));
+        }
         self.require_business_date(group, call).await?;
         Ok(group)
     }

@@ -9,7 +9,7 @@ use bytes::Bytes;
 use fen_api::{records, wire};
 use fen_base::error::ServeError;
 use fen_base::peer_request::{self, PeerRequest, ShardQuery};
-use fen_book::{Transfer, TransferFlags, TransferId};
+use fen_book::{Transfer, TransferId};
 use fen_node::router::ShardRouter;
 use fen_raft::GroupId;
 use futures_util::future::{AbortHandle, Aborted, abortable};
@@ -22,10 +22,10 @@ use tokio::time::{Instant, timeout_at};
 /// The stored records with one id, by shard.
 pub(super) type TransferMatchesByShard = BTreeMap<GroupId, Transfer>;
 
-/// Returns whether a record is the payer's. A payment is reported by the payer's shard, once the payee's shard has
+/// Returns whether a record is the payer's, or the loan's. A payment is reported by that shard, once the payee's shard has
 /// acknowledged it.
 pub(super) fn is_payer_record(record: &Transfer) -> bool {
-    !record.flags.contains(TransferFlags::FROM_OTHER_SHARD)
+    !record.is_reported_by_other_shard()
 }
 
 /// Reads records by id from one shard's leader, as they are stored.

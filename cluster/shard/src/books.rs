@@ -15,6 +15,7 @@ pub mod cut;
 mod day_end;
 pub mod grants;
 mod id_homes;
+mod loan_transactions;
 mod plain_payments;
 pub mod preview;
 pub mod products;

@@ -10,9 +10,10 @@ use fen_base::entry_batch::PackedCommand;
 use fen_base::error::{ServeError, malformed_response};
 use fen_book::clearing::{self, step_id};
 use fen_book::home::Slot;
+use fen_book::loan::status::LoanStatus;
 use fen_book::{
-    Amount, CreateTransferStatus as Status, Timestamp, TimestampedStatus, TransferFlags, TransferId,
-    first_difference,
+    Amount, CreateTransferStatus as Status, Timestamp, TimestampedStatus, Transfer, TransferFlags,
+    TransferId, first_difference,
 };
 use futures_util::future::join_all;
 use std::collections::BTreeMap;
@@ -21,7 +22,9 @@ use std::collections::BTreeMap;
 /// route the request again after a split.
 const BUSY_ATTEMPTS_MAX: u32 = 3;
 
-type Outcomes = Vec<TimestampedStatus<Status>>;
+type Outcomes<S = Status> = Vec<TimestampedStatus<S>>;
+/// Returns the outcomes of an attempt after its last round, or `None` if it needs another one.
+type OutcomesOf<S> = fn(&Attempt) -> Result<Option<Outcomes<S>>, ServeError>;
 
 /// The coordinator's access to a cluster, for one request.
 pub trait Shards: Sync {
@@ -40,33 +43,57 @@ pub trait Shards: Sync {
 }
 
 /// Posts chains as if one after the other, and returns the outcome of every event.
-pub async fn post_chains(shards: &impl Shards, mut chains: &[Transaction]) -> Result<Outcomes, ServeError> {
+pub async fn post_chains(shards: &impl Shards, chains: &[Transaction]) -> Result<Outcomes, ServeError> {
+    post_in_order(shards, chains, Attempt::chain_outcomes).await
+}
+
+/// Like [`post_chains`], for loan events.
+pub async fn post_loan_events(
+    shards: &impl Shards,
+    events: &[Transaction],
+) -> Result<Outcomes<LoanStatus>, ServeError> {
+    post_in_order(shards, events, Attempt::loan_event_outcomes).await
+}
+
+async fn post_in_order<S>(
+    shards: &impl Shards,
+    mut transactions: &[Transaction],
+    outcomes_of: OutcomesOf<S>,
+) -> Result<Outcomes<S>, ServeError> {
     let mut outcomes = Vec::new();
-    while !chains.is_empty() {
+    while !transactions.is_empty() {
         let together;
-        (together, chains) = chains.split_at(independent_prefix(chains));
-        outcomes.extend(post_together(shards, together).await?.into_values().flatten());
+        (together, transactions) = transactions.split_at(independent_prefix(transactions));
+        outcomes.extend(post_together(shards, together, outcomes_of).await?.into_values().flatten());
     }
     Ok(outcomes)
 }
 
-/// Returns the outcomes by the index of their chain.
-async fn post_together(
+/// Returns the outcomes by the index of their transaction.
+async fn post_together<S>(
     shards: &impl Shards,
-    chains: &[Transaction],
-) -> Result<BTreeMap<usize, Outcomes>, ServeError> {
-    let mut open: Vec<(usize, Transaction)> = chains.iter().cloned().enumerate().collect();
+    transactions: &[Transaction],
+    outcomes_of: OutcomesOf<S>,
+) -> Result<BTreeMap<usize, Outcomes<S>>, ServeError> {
+    let mut open: Vec<(usize, Transaction)> = transactions.iter().cloned().enumerate().collect();
     let (mut results, mut pauses, mut busy_attempts) = (BTreeMap::new(), 0, 0);
     loop {
-        let nonce = shards.nonce();
         let (indexes, mut attempts): (Vec<usize>, Vec<Attempt>) =
-            open.drain(..).map(|(index, transaction)| (index, Attempt::start(transaction, nonce))).unzip();
+            open.drain(..).map(|(index, transaction)| (index, Attempt::new(transaction))).unzip();
+        attempts.iter_mut().for_each(Attempt::ask_for_legs);
+        run_steps(shards, kind::START_TRANSACTIONS, &mut attempts).await;
+        // No attempt may overtake one whose legs are unknown.
+        let (nonce, error) =
+            (shards.nonce(), attempts.iter().find_map(|attempt| attempt.first_error.clone()));
+        for attempt in &mut attempts {
+            attempt.start(nonce, error.clone());
+        }
         run_steps(shards, kind::START_TRANSACTIONS, &mut attempts).await;
         attempts.iter_mut().for_each(Attempt::ask_decider);
         finish(shards, &mut attempts).await;
         let mut is_busy = false;
         for (index, attempt) in indexes.iter().copied().zip(attempts) {
-            match attempt.outcomes() {
+            match outcomes_of(&attempt) {
                 Ok(Some(outcomes)) => drop(results.insert(index, outcomes)),
                 Ok(None) => open.push((index, attempt.transaction)),
                 Err(ServeError::Busy) if busy_attempts < BUSY_ATTEMPTS_MAX => {
@@ -94,10 +121,9 @@ pub async fn resolve_claims(shards: &impl Shards, shard: u32, claims: Vec<Transa
     let mut claims = claims.into_iter().peekable();
     while claims.peek().is_some() {
         let (mut attempts, mut event_count) = (Vec::new(), 0);
-        while let Some(claim) =
-            claims.next_if(|claim| event_count + claim.events.len() <= TRANSACTION_EVENTS_MAX)
+        while let Some(claim) = claims.next_if(|claim| event_count + claim.weight() <= TRANSACTION_EVENTS_MAX)
         {
-            event_count += claim.events.len();
+            event_count += claim.weight();
             let mut attempt = Attempt::new(claim);
             attempt.verdicts.insert(shard, Ok(Verdict::Passed));
             attempt.next_steps.insert(attempt.transaction.decider, Step::Abort);
@@ -153,11 +179,13 @@ async fn run_steps(shards: &impl Shards, kind: u16, attempts: &mut [Attempt]) {
 enum Conclusion {
     Committed,
     Rejected(Rejection, Status),
+    /// The loan's shard has rejected a loan event, with the standing of its party.
+    LoanEventRejected(Rejection),
     Retry,
     Failed(ServeError),
 }
 
-/// One attempt to post a chain.
+/// One attempt to post a chain or a loan event.
 struct Attempt {
     transaction: Transaction,
     next_steps: BTreeMap<u32, Step>,
@@ -176,23 +204,37 @@ impl Attempt {
         Self { transaction, next_steps, verdicts, first_error: None, is_in_doubt: false, conclusion }
     }
 
-    /// Names the attempt, and prepares its first round. A chain on one shard needs no other.
-    fn start(mut transaction: Transaction, nonce: u128) -> Self {
-        let outcome_id = |id| step_id(id, clearing::Step::Outcome);
-        transaction.attempt =
-            outcome_id(TransferId::new(outcome_id(transaction.events[0].transfer.id).get() ^ nonce));
+    /// Prepares the round that precedes the first if a loan event has a party, whose shard must know what to claim.
+    fn ask_for_legs(&mut self) {
+        if self.transaction.party().is_some() {
+            self.transaction.events.clear();
+            self.next_steps.insert(self.transaction.decider, Step::Check);
+        }
+    }
+
+    /// Names the attempt, and prepares its first round unless there is an error. A transaction on one shard needs no other.
+    fn start(&mut self, nonce: u128, error: Option<ServeError>) {
+        let (transaction, outcome_id) = (&mut self.transaction, |id| step_id(id, clearing::Step::Outcome));
+        transaction.attempt = outcome_id(TransferId::new(outcome_id(transaction.first_id()).get() ^ nonce));
         let mut participants = transaction.participants();
         let step = if participants.len() == 1 { Step::Decide } else { Step::Claim };
-        participants.retain(|shard| step == Step::Decide || *shard != transaction.decider);
-        let step = if first_flaw(&transaction).is_some() { Step::Check } else { step };
-        Self {
-            next_steps: participants.into_iter().map(|shard| (shard, step)).collect(),
-            ..Self::new(transaction)
-        }
+        participants
+            .retain(|shard| error.is_none() && (step == Step::Decide || *shard != transaction.decider));
+        let step =
+            if transaction.loan.is_none() && first_flaw(transaction).is_some() { Step::Check } else { step };
+        self.next_steps = participants.into_iter().map(|shard| (shard, step)).collect();
+        (self.verdicts, self.first_error) = (BTreeMap::new(), error);
     }
 
     /// Prepares the second round. If a side is rejected, the decider's may fail earlier, or have a code that another needs.
     fn ask_decider(&mut self) {
+        if self.transaction.loan.is_some() {
+            let party = self.transaction.party().and_then(|party| self.verdicts.get(&party.shard));
+            if matches!(party, Some(Ok(Verdict::Passed | Verdict::Aborted))) {
+                self.next_steps.insert(self.transaction.decider, Step::Decide);
+            }
+            return;
+        }
         let is_retry = |verdict: &Verdict| matches!(verdict, Verdict::Rejected(Rejection { event: 0, status, .. }) if *status == Status::Exists.number());
         let first_payer = self.verdicts.get(&self.transaction.events[0].payer_shard);
         let is_known = first_payer.is_some_and(|verdict| verdict.as_ref().is_ok_and(is_retry))
@@ -214,7 +256,7 @@ impl Attempt {
             self.is_in_doubt = view.is_err() && self.transaction.has_claims();
         }
         match (&view, step) {
-            (Ok(view), _) => self.learn(view),
+            (Ok(view), _) => self.learn(view, step),
             (Err(_), Step::Decide) if self.is_in_doubt => drop(self.next_steps.insert(shard, Step::Abort)),
             (Err(ServeError::Busy), Step::Abort | Step::Commit | Step::Release { .. }) => {
                 self.next_steps.insert(shard, step);
@@ -228,7 +270,7 @@ impl Attempt {
     }
 
     /// Keeps what a later step or attempt needs.
-    fn learn(&mut self, view: &View) {
+    fn learn(&mut self, view: &View, step: Step) {
         let events = &mut self.transaction.events;
         for (index, code) in &view.payee_codes {
             events[*index].set_payee_code(*code);
@@ -237,6 +279,12 @@ impl Attempt {
             for (index, amount) in amounts {
                 events[*index].amount = Amount::new(*amount);
             }
+        }
+        if let (Verdict::Legs(legs), Step::Check) = (&view.verdict, step) {
+            self.transaction.set_legs(legs.iter().map(|leg| -> Transfer { zerocopy::transmute!(*leg) }));
+        }
+        if let Some((loan, standing)) = self.transaction.loan.as_mut().zip(view.standing) {
+            loan.standing = Some(zerocopy::transmute!(standing));
         }
     }
 
@@ -269,6 +317,12 @@ impl Attempt {
         if let Some(error) = &self.first_error {
             return Conclusion::Failed(error.clone());
         }
+        if self.transaction.loan.is_some() {
+            let Some(Ok(Verdict::Rejected(rejection))) = self.verdicts.get(&self.transaction.decider) else {
+                return Conclusion::Retry;
+            };
+            return Conclusion::LoanEventRejected(*rejection);
+        }
         // Each rejection, and whether it is the payer's.
         let mut rejections: Vec<_> =
             first_flaw(&self.transaction).map(|flaw| (flaw, true)).into_iter().collect();
@@ -300,21 +354,41 @@ impl Attempt {
         }
     }
 
-    /// Returns the outcomes of the chain's events after the last round, or `None` if it needs another attempt.
-    fn outcomes(&self) -> Result<Option<Outcomes>, ServeError> {
+    fn loan_event_outcomes(&self) -> Result<Option<Outcomes<LoanStatus>>, ServeError> {
+        let (timestamp, status) = match self.conclusion.clone() {
+            Conclusion::Retry => return Ok(None),
+            Conclusion::Failed(error) => return Err(error),
+            Conclusion::LoanEventRejected(rejection) => {
+                (Some(rejection.timestamp), LoanStatus::from_number(rejection.status))
+            }
+            Conclusion::Committed => (self.commit_timestamps()?.pop(), Some(LoanStatus::Created)),
+            Conclusion::Rejected(..) => (None, None),
+        };
+        let (timestamp, status) = timestamp.zip(status).ok_or_else(malformed_response)?;
+        Ok(Some(vec![TimestampedStatus { timestamp: Timestamp::new(timestamp), status }]))
+    }
+
+    /// Returns the timestamps of the events in order, or an error if a side may not be posted yet.
+    fn commit_timestamps(&self) -> Result<Vec<u64>, ServeError> {
+        let mut timestamps = BTreeMap::new();
+        for verdict in self.verdicts.values() {
+            if let Verdict::Committed(own) = verdict.clone()? {
+                timestamps.extend(own);
+            }
+        }
+        Ok(timestamps.into_values().collect())
+    }
+
+    fn chain_outcomes(&self) -> Result<Option<Outcomes>, ServeError> {
         let events = &self.transaction.events;
         match self.conclusion.clone() {
             Conclusion::Retry => Ok(None),
             Conclusion::Failed(error) => Err(error),
+            Conclusion::LoanEventRejected(_) => Err(malformed_response()),
             Conclusion::Committed => {
-                let mut timestamps = BTreeMap::new();
-                for verdict in self.verdicts.values() {
-                    let Verdict::Committed(own) = verdict.clone()? else { return Err(malformed_response()) };
-                    timestamps.extend(own);
-                }
                 let created =
                     |time| TimestampedStatus { timestamp: Timestamp::new(time), status: Status::Created };
-                let outcomes: Outcomes = timestamps.into_values().map(created).collect();
+                let outcomes: Outcomes = self.commit_timestamps()?.into_iter().map(created).collect();
                 if outcomes.len() == events.len() { Ok(Some(outcomes)) } else { Err(malformed_response()) }
             }
             Conclusion::Rejected(Rejection { event, timestamp, .. }, status) => {

@@ -3,7 +3,6 @@
 use crate::command_subjects::iter_packed_records;
 use crate::cross_shard_transfer::steps::LEDGER_INITIATED_FLAG;
 use crate::kind;
-use crate::transaction::decode_steps;
 use crate::transaction::events_in_steps;
 use fen_book::agreement::command::AgreementCommand;
 use fen_book::id_homes::IdRegistration;
@@ -18,10 +17,13 @@ pub fn registrations_of_command(number: u16, body: &[u8]) -> Vec<IdRegistration>
             let events = iter_packed_records::<Transfer>(body);
             events.filter(|event| !event.flags.contains(LEDGER_INITIATED_FLAG)).map(of_transfer).collect()
         }
-        kind::START_TRANSACTIONS => events_in_steps(body).into_iter().map(of_transfer).collect(),
-        kind::TRANSACTION_STEPS => {
-            let steps = decode_steps(body).unwrap_or_default().into_iter();
-            steps.flat_map(|(_, chain)| chain.events).map(|event| of_transfer(event.transfer)).collect()
+        kind::START_TRANSACTIONS | kind::TRANSACTION_STEPS => {
+            let (transfers, loan_events) = events_in_steps(body);
+            transfers
+                .into_iter()
+                .map(of_transfer)
+                .chain(loan_events.iter().map(IdRegistration::of_loan_event))
+                .collect()
         }
         kind::END_CHAINS => {
             iter_packed_records::<ChainEnd>(body).map(|end| of_transfer(end.to_transfer())).collect()

@@ -1,4 +1,4 @@
-//! The transaction that posts a linked chain on several shards: claim, decide, resolve.
+//! The transaction that posts a linked chain or a [loan event](loan_event) on several shards: claim, decide, resolve.
 //!
 //! ```text
 //! coordinator --Claim-->   every shard but the decider   checks its side, and reserves it
@@ -20,6 +20,7 @@
 //! one shard, which then decides. See [`Transaction::new`].
 
 pub mod claims;
+pub mod loan_event;
 pub(crate) mod order;
 #[cfg(test)]
 mod tests;
@@ -27,14 +28,21 @@ mod tests;
 use crate::cross_shard_transfer::steps::mark_cross_shard;
 use fen_book::clearing::{clearing_account, incoming_leg, outgoing_reservation};
 use fen_book::home::{Slot, SlotRoute, slot_route};
+use fen_book::loan::order::LoanOperation;
 use fen_book::transfer::EXCHANGE_CODE;
 use fen_book::{AccountId, Amount, Code, Transfer, TransferFlags, TransferId};
+use loan_event::{LoanEvent, Party};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
 /// The maximum number of events in the transactions of one command.
 pub const TRANSACTION_EVENTS_MAX: usize = 4_096;
+
+/// The number of a command's events for which a loan event counts at least, because its legs are not known in advance.
+const LOAN_EVENT_WEIGHT: usize = 16;
+/// Added to the number of a step that is followed by a loan event.
+const HAS_LOAN_EVENT: u16 = 0x100;
 
 pub(crate) const BALANCING_FLAGS: TransferFlags =
     TransferFlags::BALANCING_DEBIT.with(TransferFlags::BALANCING_CREDIT);
@@ -137,7 +145,7 @@ impl PlacedTransfer {
     }
 }
 
-/// One attempt to post a chain.
+/// One attempt to post a chain or a loan event.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Transaction {
     /// Names the attempt, and is the id of its markers.
@@ -146,8 +154,10 @@ pub struct Transaction {
     pub decider: u32,
     /// A slot of the decider. After a split, the shard that serves it has the outcome.
     pub decider_slot: Slot,
-    /// The events, in order.
+    /// The chain's events, or the legs that the loan event is assumed to have, in order.
     pub events: Vec<PlacedTransfer>,
+    /// The loan event, unless this is a chain.
+    pub loan: Option<Box<LoanEvent>>,
 }
 
 impl Transaction {
@@ -163,12 +173,50 @@ impl Transaction {
             return None;
         }
         let decider = required.pop_first().or_else(|| order::best_decider(&events))?;
-        Some(Self { attempt: TransferId::ZERO, decider, decider_slot: slot_of(decider)?, events })
+        Some(Self { attempt: TransferId::ZERO, decider, decider_slot: slot_of(decider)?, events, loan: None })
+    }
+
+    /// Creates the transaction of an event that opens no loan, given the loan's shard and one of its slots.
+    pub fn of_loan_event(
+        operation: LoanOperation,
+        (decider, decider_slot): (u32, Slot),
+        party: Option<Party>,
+    ) -> Self {
+        let loan = Some(Box::new(LoanEvent { operation, party, standing: None }));
+        Self { attempt: TransferId::ZERO, decider, decider_slot, events: Vec::new(), loan }
+    }
+
+    /// Returns the loan event's account on another shard, if it has one.
+    pub fn party(&self) -> Option<Party> {
+        self.loan.as_ref()?.party
+    }
+
+    /// Returns the id of the loan event, or of the chain's first event.
+    pub(crate) fn first_id(&self) -> TransferId {
+        self.loan
+            .as_ref()
+            .map_or_else(|| self.events[0].transfer.id, |loan| TransferId::new(loan.operation.id))
+    }
+
+    /// Returns the transaction's share of [`TRANSACTION_EVENTS_MAX`].
+    pub(crate) fn weight(&self) -> usize {
+        self.events.len().max(if self.loan.is_some() { LOAN_EVENT_WEIGHT } else { 0 })
+    }
+
+    /// Replaces the legs of a loan event.
+    pub(crate) fn set_legs(&mut self, legs: impl Iterator<Item = Transfer>) {
+        let Some(Party { account, shard }) = self.party() else { return };
+        let shard_of = |id| if id == account { shard } else { self.decider };
+        let place = |leg: Transfer| {
+            PlacedTransfer::new(leg, shard_of(leg.debit_account_id), shard_of(leg.credit_account_id))
+        };
+        self.events = legs.map(place).collect();
     }
 
     /// Returns the shards that have a side.
     pub fn participants(&self) -> BTreeSet<u32> {
-        self.events.iter().flat_map(|event| [event.payer_shard, event.payee_shard]).collect()
+        let of_events = self.events.iter().flat_map(|event| [event.payer_shard, event.payee_shard]);
+        of_events.chain([self.decider]).chain(self.party().map(|party| party.shard)).collect()
     }
 
     /// Returns whether another shard than the decider has a side. If not, the attempt needs no marker.
@@ -195,7 +243,7 @@ impl Transaction {
         let to_u32 = |count: usize| u32::try_from(count).expect("a chain is short");
         let header = StepHeader {
             attempt: self.attempt,
-            step: number,
+            step: if self.loan.is_some() { number | HAS_LOAN_EVENT } else { number },
             decider_slot: self.decider_slot.number(),
             decider: self.decider,
             consumed: to_u32(consumed),
@@ -203,13 +251,16 @@ impl Transaction {
         };
         body.extend_from_slice(header.as_bytes());
         body.extend_from_slice(self.events.as_bytes());
+        if let Some(loan) = &self.loan {
+            loan.encode(body);
+        }
     }
 }
 
 /// What a shard is to do with a transaction.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Step {
-    /// Checks the side, to find the status of a chain that will be rejected.
+    /// Checks the side, to find the status of a chain that will be rejected, or the legs of a loan event.
     Check,
     /// Checks and claims the side.
     Claim,
@@ -248,7 +299,7 @@ pub fn decode_steps(mut body: &[u8]) -> Option<Vec<(Step, Transaction)>> {
         let (header, rest) = StepHeader::read_from_prefix(body).ok()?;
         let count = usize::try_from(header.event_count).ok()?;
         let consumed = usize::try_from(header.consumed).ok().filter(|consumed| *consumed <= count)?;
-        let step = match header.step {
+        let step = match header.step & !HAS_LOAN_EVENT {
             1 => Step::Check,
             2 => Step::Claim,
             3 => Step::Decide,
@@ -263,19 +314,33 @@ pub fn decode_steps(mut body: &[u8]) -> Option<Vec<(Step, Transaction)>> {
         let events: Vec<PlacedTransfer> = crate::command_subjects::iter_packed_records(records).collect();
         let is_placed =
             |event: &PlacedTransfer| !event.is_cross_shard() || event.clearing_account().is_some();
-        if !(1..=TRANSACTION_EVENTS_MAX).contains(&count) || !events.iter().all(is_placed) {
+        let mut loan = None;
+        if header.step & HAS_LOAN_EVENT != 0 {
+            let event;
+            (event, body) = LoanEvent::decode(body)?;
+            loan = Some(Box::new(event));
+        }
+        if !(usize::from(loan.is_none())..=TRANSACTION_EVENTS_MAX).contains(&count)
+            || !events.iter().all(is_placed)
+        {
             return None;
         }
         let (attempt, decider_slot) = (header.attempt, Slot::from_number(header.decider_slot)?);
-        steps.push((step, Transaction { attempt, decider: header.decider, decider_slot, events }));
+        steps.push((step, Transaction { attempt, decider: header.decider, decider_slot, events, loan }));
     }
     Some(steps)
 }
 
-/// Returns the client's events in the body of a command.
-pub fn events_in_steps(body: &[u8]) -> Vec<Transfer> {
-    let steps = decode_steps(body).unwrap_or_default().into_iter();
-    steps.flat_map(|(_, transaction)| transaction.events).map(|event| event.transfer).collect()
+/// Returns the client's transfers and loan events in the body of a command.
+pub fn events_in_steps(body: &[u8]) -> (Vec<Transfer>, Vec<LoanOperation>) {
+    let (mut transfers, mut loan_events) = (Vec::new(), Vec::new());
+    for (_, transaction) in decode_steps(body).unwrap_or_default() {
+        match transaction.loan {
+            Some(loan) => loan_events.push(loan.operation),
+            None => transfers.extend(transaction.events.iter().map(|event| event.transfer)),
+        }
+    }
+    (transfers, loan_events)
 }
 
 /// A shard's response to a step. The response to a command is a JSON array of these.
@@ -285,6 +350,8 @@ pub struct View {
     pub verdict: Verdict,
     /// The codes of this shard's payees, by event. A payer's spending rule may need them.
     pub payee_codes: Vec<(usize, u16)>,
+    /// The bytes of the standing of a loan event's party, if it is on this shard.
+    pub standing: Option<[u128; 2]>,
 }
 
 /// The result of a step.
@@ -298,7 +365,9 @@ pub enum Verdict {
     Waits,
     /// Balancing transfers move these amounts, by event, and not the assumed ones.
     OtherAmounts(Vec<(usize, u128)>),
-    /// The side is posted. These are the timestamps of the events whose payer is on this shard.
+    /// A loan event has the legs with these bytes, and has had no effect.
+    Legs(Vec<[u128; 8]>),
+    /// The side is posted. These are the timestamps of the events whose payer or loan is on this shard.
     Committed(Vec<(usize, u64)>),
     /// The attempt has no effect on this shard, and never will.
     Aborted,
@@ -309,7 +378,7 @@ pub enum Verdict {
 pub struct Rejection {
     /// The index of the event in the chain.
     pub event: usize,
-    /// The number of its status.
+    /// The number of its status, which is a loan status for a loan event.
     pub status: u16,
     /// The timestamp of the check, or of the existing record.
     pub timestamp: u64,

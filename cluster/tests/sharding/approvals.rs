@@ -62,6 +62,7 @@ async fn access_control_behaves_as_on_a_single_shard() {
         execute_status(&cluster.client, r#"{"op":"day_end","through":"2026-04-30"}"#).await,
         "created"
     );
+    assert_eq!(execute_status(&cluster.client, PRODUCT).await, "created");
     let user = |name| client(&cluster, &ca, name);
     let (sun, chief) = (user("sun"), user("chief"));
     let yuan = Scope { ledgers: [156].into(), ..Scope::default() };
@@ -85,6 +86,7 @@ async fn access_control_behaves_as_on_a_single_shard() {
     retries_keep_the_daily_limit(&user("daily")).await;
     relaxing_a_rule_needs_approval(&user("lender"), &chief).await;
     reversing_held_funds_needs_approval(&user("clerk"), &chief).await;
+    loan_payment_from_another_shard_is_authorised(&user("clerk"), &user("lender"), &chief).await;
     concurrent_approvals_release_a_hold_once(&user("lender"), &chief).await;
     feed_ends_when_the_role_is_revoked(&user("reader"), &sun, &user("wu")).await;
 }
@@ -155,6 +157,25 @@ async fn reversing_held_funds_needs_approval(clerk: &Client, chief: &Client) {
         [posted_debits(chief, bea).await, posted_debits(chief, carl).await],
         [before[0] + 1, before[1] + 500]
     );
+}
+
+/// Carl's account, on another shard than Anna's loan, is held in full.
+async fn loan_payment_from_another_shard_is_authorised(clerk: &Client, lender: &Client, chief: &Client) {
+    let [anna, _, carl, _] = customers();
+    let event = |op: &str, id: u32, account: AccountId, amount: u32| {
+        format!(r#"{{"op":"{op}","id":{id},"loan_id":400,"account_id":"{account}","amount":{amount}}}"#)
+    };
+    let loan = event("disburse", 50, anna, 5_000).replace("loan_id", r#"product_id":7,"loan_id"#);
+    for line in [loan, event("repay", 51, anna, 900), event("chargeback", 52, carl, 500)] {
+        assert_eq!(execute_status(chief, &line).await, "created");
+    }
+    let before = posted_debits(chief, carl).await;
+    assert_awaits_approval(&clerk.execute(&event("repay", 53, carl, 1_001)).await);
+    assert_eq!(execute_status(clerk, &event("repay", 54, carl, 100)).await, "exceeds_holds");
+    assert_awaits_approval(&lender.execute(r#"{"op":"reverse","id":55,"event_id":52,"loan_id":400}"#).await);
+    assert_eq!(posted_debits(chief, carl).await, before);
+    approve_latest_proposal(chief).await;
+    assert_eq!(posted_debits(chief, carl).await, before + 500);
 }
 
 async fn concurrent_approvals_release_a_hold_once(lender: &Client, chief: &Client) {

@@ -86,3 +86,33 @@ async fn calls_count_across_a_split_and_a_closed_guarantor_is_refunded_after_reo
     assert_eq!(wait_for_same_loan_security(&clusters, &customers).await[3..], ["0", "200"]);
     clusters.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn call_from_before_a_split_is_refunded_once() {
+    let customers @ [borrower, guarantor] = [1, 2].map(|shard| customer_on_shard(shard, 2, 0));
+    let mut clusters = SingleAndShardedClusters::with_customers(1, &customers, 1_000).await;
+    let (borrower, guarantor) = (borrower.to_string(), guarantor.to_string());
+    for command in [
+        json!({"op": "put_product", "id": 7, "ledger": 156, "annual_rate": "0", "periods": 10, "period": {"unit": "day", "every": 1}}),
+        json!({"op": "disburse", "id": 5, "loan_id": 400, "product_id": 7, "account_id": borrower, "amount": 2000, "effective_on": "2026-04-30"}),
+        json!({"op": "add_guarantee", "account_id": borrower, "loan_id": 400, "guarantor_account_id": guarantor, "amount": 1_000}),
+    ] {
+        run(&mut clusters, command).await;
+    }
+    transfer(&mut clusters, 10, customers[0], BANK, 3_000).await;
+    run(&mut clusters, json!({"op": "day_end", "through": "2026-05-01"})).await;
+    let earlier = clusters
+        .sharded_cluster
+        .client
+        .loan_postings(LoanNumber(LOAN), Direction::OldestFirst, 100)
+        .await
+        .unwrap();
+    let call = json!({"op": "call_guarantee", "id": 1, "account_id": borrower, "loan_id": 400, "guarantor_account_id": guarantor});
+    run(&mut clusters, call).await;
+    clusters.add_shard(2).await;
+    for cluster in [&clusters.single_shard_cluster, &clusters.sharded_cluster] {
+        reverse_latest_event(cluster, earlier.len()).await;
+    }
+    clusters.sharded_cluster.wait_for_empty_security_outboxes().await;
+    clusters.finish().await;
+}

@@ -44,8 +44,8 @@ pub(crate) struct Arguments {
     /// How many nodes, up to 24.
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..=24))]
     nodes: u16,
-    /// How many shards. Their replicas and leaders are spread evenly over the nodes.
-    #[arg(long, default_value_t = 1)]
+    /// How many shards a new cluster has. Their replicas and leaders are spread evenly over the nodes.
+    #[arg(long, default_value_t = 3)]
     shards: u32,
     /// The first node's client port; further nodes follow. Ports between nodes begin 100 higher. With 0, a new
     /// cluster takes free ports.

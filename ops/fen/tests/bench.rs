@@ -228,12 +228,11 @@ fn online_smallbank_does_the_same_work_on_shards() {
 }
 
 #[test]
-fn online_microloans_report_the_repayments_that_shards_reject() {
+fn online_microloans_do_the_same_work_on_shards() {
     let report = run_online("microloans");
-    // Which loans exist at an arrival depends on timing, and so does the number of payers on another shard.
-    assert!(matches!(rejections(&report)[..], [("repayment", "account_not_found", _)]), "{report}");
+    assert_eq!(rejections(&report), []);
     assert_eq!(rejections(&report["baseline"]), []);
-    assert!(report["capacity_ratio"].is_null(), "the clusters did different work: {report}");
+    assert!(report["capacity_ratio"].is_f64(), "{report}");
 }
 
 #[test]

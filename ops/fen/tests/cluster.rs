@@ -29,7 +29,7 @@ impl DevClusterProcess {
     fn start(directory: &std::path::Path) -> Self {
         let port = LocalClusterLayout::reserve_base_port(3).unwrap();
         let mut process = crate::nodes::fen()
-            .args(["dev", "--plaintext", "--port", &port.to_string(), "--data"])
+            .args(["dev", "--shards", "1", "--plaintext", "--port", &port.to_string(), "--data"])
             .arg(directory)
             .stdout(Stdio::piped())
             .spawn()

@@ -4,11 +4,11 @@
 //! own. Any other event waits for those before it, and is submitted as usual.
 
 use super::{RoutedTransfers, status_numbers};
+use crate::placement::stable_slot_by_shard;
 use crate::{CallContext, Gateway, as_current_caller};
 use bytes::{Bytes, BytesMut};
 use fen_api::records::{self, PackedResult, RECORD_BYTES};
 use fen_base::error::ServeError;
-use fen_book::home::{SLOTS, Slot};
 use fen_book::reversal::reversed_payment_id;
 use fen_book::{Transfer, TransferFlags};
 use fen_coordination::transactions::post_chains;
@@ -43,10 +43,7 @@ pub(super) fn plan_transactions(
     if events.iter().any(|event| event.flags.contains(TransferFlags::IMPORTED)) {
         return None;
     }
-    let mut slot_by_shard = BTreeMap::new();
-    for slot in (0..SLOTS).filter_map(Slot::from_number).filter(|slot| !directory.is_slot_moving(*slot)) {
-        slot_by_shard.entry(directory.shard_of_slot(slot)?.0).or_insert(slot);
-    }
+    let slot_by_shard = stable_slot_by_shard(directory);
     let (mut runs, mut start, mut is_needed) = (Vec::new(), 0, false);
     for chain in events.split_inclusive(|event| !event.flags.contains(TransferFlags::LINKED)) {
         let indexes = start..start + chain.len();

@@ -36,6 +36,16 @@ impl ShardLedger {
                 || !self.resolves_unknown_reservation(number, body)?))
     }
 
+    /// Returns whether this shard serves an event's loan, and its account unless that is known to be remote.
+    pub(super) fn serves_loan_event(&self, order: &LoanOperation, is_account_remote: bool) -> bool {
+        self.slot_ownership.as_ref().is_none_or(|slot_ownership| {
+            let guard = SlotAdmissionCheck { ledger: self, slot_ownership };
+            slot_ownership.shard == self.shard_number
+                && guard.admits_loan(order)
+                && (is_account_remote || guard.admits_loan_account(order))
+        })
+    }
+
     /// Returns whether a command posts or voids an unknown reservation without naming its customer. The rejection
     /// burns the event's id, which the new shard's copy must not miss: the reservation may be created there later.
     fn resolves_unknown_reservation(&self, number: u16, body: &[u8]) -> io::Result<bool> {
@@ -99,7 +109,9 @@ impl SlotAdmissionCheck<'_> {
                 Ok(LoanCommand::PutProduct(_) | LoanCommand::DayEnd { .. }) => {
                     self.slot_ownership.departing_customers.is_none()
                 }
-                Ok(LoanCommand::Orders(orders)) => orders.iter().all(|order| self.admits_loan(order)),
+                Ok(LoanCommand::Orders(orders)) => {
+                    orders.iter().all(|order| self.admits_loan(order) && self.admits_loan_account(order))
+                }
                 // An undecodable command has no effect on any shard.
                 Err(_) => true,
             },
@@ -223,8 +235,16 @@ impl SlotAdmissionCheck<'_> {
             .departing_customers
             .as_ref()
             .is_some_and(|leaving| leaving.slots.contains_account(account_id));
-        // An account that has permanently moved to another shard is not found here, and the command gets that
-        // status.
         !is_leaving && self.slot_ownership.accepts_writes(book.borrower_of(loan).unwrap_or(account_id))
+    }
+
+    /// Returns whether this shard serves the account that an event debits or credits. If not, the event needs a transaction.
+    fn admits_loan_account(&self, order: &LoanOperation) -> bool {
+        let book = self.ledger.storage.book();
+        !book.behaviour().pays_loans_across_shards()
+            || order.act.opening().is_some()
+            || book
+                .requested_loan_payment(order)
+                .is_none_or(|payment| self.slot_ownership.accepts_writes(payment.account))
     }
 }

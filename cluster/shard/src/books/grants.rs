@@ -30,7 +30,7 @@ use fen_book::command::kind as book;
 use fen_book::loan::command::LoanCommand;
 use fen_book::loan::order::LoanOperation;
 use fen_book::receivables::order::ReceivableAction;
-use fen_book::{Behaviour, Command, Transfer};
+use fen_book::{AccountId, Amount, Behaviour, Command, Transfer};
 use std::io;
 use thiserror::Error;
 
@@ -141,6 +141,26 @@ impl ShardLedger {
             if self.current_caller.name.is_empty() { &anonymous } else { &self.cached_parsed_caller.1 };
         let grants_version = self.current_caller.grants_version;
         self.access_rejection_for(Submission { callers, grants_version, proposed_time_ns }, number, body)
+    }
+
+    /// Returns the error for reversals of another shard's loan events that need approval, because these debits take held funds.
+    pub(super) fn held_funds_rejection(
+        &self,
+        proposed_time_ns: u64,
+        debits: &[(AccountId, Amount)],
+    ) -> Option<ServeError> {
+        if debits.is_empty() || !self.access_grants.is_enforced() || self.current_caller.name.is_empty() {
+            return None;
+        }
+        let (callers, grants_version) = (&self.cached_parsed_caller.1, self.current_caller.grants_version);
+        let submission = Submission { callers, grants_version, proposed_time_ns };
+        let denial = self
+            .authorize_with_check(submission, |authoriser| {
+                authoriser.check_reversal_debits(debits.iter().copied())
+            })
+            .err()?;
+        let is_outdated = grants_version > self.access_grants.version();
+        Some(if is_outdated { ServeError::Busy } else { ServeError::from_denial(&denial) })
     }
 
     /// Like [`ShardLedger::access_rejection`], for other callers than the current ones.

@@ -1,5 +1,6 @@
 //! Applies the steps of transactions (see `transaction.rs`), and decides which events must wait for a claim.
 
+use super::loan_transactions::is_spending_limit;
 use super::{ClearingAccounts, POST_OR_VOID_FLAGS, ShardLedger, invalid_entry_error};
 use crate::cross_shard_transfer::steps::{self, LEDGER_INITIATED_FLAG};
 use crate::error::ledger_io_error;
@@ -13,6 +14,8 @@ use fen_base::error::ServeError;
 use fen_base::peer_request::CommandOutcome;
 use fen_book::clearing::is_clearing;
 use fen_book::id_homes::is_id_marker;
+use fen_book::loan::command::LoanCommand;
+use fen_book::loan::order::LoanAction;
 use fen_book::reversal::reversed_payment_id;
 use fen_book::side::{SideAction, SideResult};
 use fen_book::{
@@ -61,20 +64,42 @@ impl ShardLedger {
         if let Some(rejection) = self.rejection_of_steps(now_ns, &steps)? {
             return Ok(Err(rejection));
         }
-        let (mut views, mut waiting_payers) = (Vec::with_capacity(steps.len()), BTreeSet::new());
-        for (step, transaction) in steps {
-            let own = transaction.events.iter().filter(|event| event.payer_shard == self.shard_number);
-            let payers: BTreeSet<u128> = own.map(|event| owner_of(event.transfer.debit_account_id)).collect();
-            let payee_codes = self.payee_codes(&transaction);
-            // A later chain must not take the funds of one that waits.
-            let is_queued = !waiting_payers.is_disjoint(&payers);
-            let verdict = self.apply_step(now_ns, step, transaction, is_queued)?;
-            if verdict == Verdict::Waits {
-                waiting_payers.extend(payers);
+        let (mut views, mut waiting) = (Vec::with_capacity(steps.len()), BTreeSet::new());
+        for (step, mut transaction) in steps {
+            let standing = if step == Step::Claim { self.standing_of_party(&transaction)? } else { None };
+            if let Some(loan) = transaction.loan.as_mut().filter(|_| standing.is_some()) {
+                loan.standing = standing;
             }
-            views.push(View { verdict, payee_codes });
+            let (queues, payee_codes) = (self.queues_of(&transaction), self.payee_codes(&transaction));
+            // A later transaction must not take the funds of one that waits or will be tried again.
+            let is_queued = !waiting.is_disjoint(&queues);
+            let is_tried_again = step == Step::Claim && self.may_collect_part(&transaction);
+            let verdict = self.apply_step(now_ns, step, transaction, is_queued)?;
+            if verdict == Verdict::Waits || is_tried_again {
+                waiting.extend(queues);
+            }
+            views.push(View {
+                verdict,
+                payee_codes,
+                standing: standing.map(|bytes| zerocopy::transmute!(bytes)),
+            });
         }
         Ok(Ok(Bytes::from(serde_json::to_vec(&views).map_err(io::Error::other)?)))
+    }
+
+    /// Returns the payers and the loan on this shard whose transactions keep their order within a command.
+    fn queues_of(&self, transaction: &Transaction) -> BTreeSet<u128> {
+        let Some(loan) = &transaction.loan else {
+            let own = transaction.events.iter().filter(|event| event.payer_shard == self.shard_number);
+            return own.map(|event| owner_of(event.transfer.debit_account_id)).collect();
+        };
+        let account = match loan.party {
+            Some(_) => loan.party_on(self.shard_number).map(|party| party.account),
+            None => {
+                self.storage.book().requested_loan_payment(&loan.operation).map(|payment| payment.account)
+            }
+        };
+        account.map(owner_of).into_iter().chain([loan.operation.loan_id.get()]).collect()
     }
 
     /// Returns the error for steps that this shard does not serve, has no room for, or does not permit their caller.
@@ -84,7 +109,7 @@ impl ShardLedger {
         steps: &[(Step, Transaction)],
     ) -> io::Result<Option<ServeError>> {
         let ownership = self.slot_ownership.as_ref();
-        let mut paid: Vec<Transfer> = Vec::new();
+        let (mut paid, mut loan_events, mut reversed_payouts) = (Vec::new(), Vec::new(), Vec::new());
         for (step, transaction) in steps {
             let mut is_admitted = match step {
                 Step::Check => true,
@@ -98,7 +123,19 @@ impl ShardLedger {
                 }
                 Step::Commit | Step::Release { .. } | Step::Repeat => continue,
             };
-            for event in transaction.events.iter().filter(|_| *step != Step::Abort) {
+            let loan = transaction.loan.as_ref().filter(|_| *step != Step::Abort);
+            if let Some((loan, party)) = loan.and_then(|loan| Some((loan, loan.party_on(self.shard_number)?)))
+            {
+                is_admitted &= ownership.is_none_or(|slots| slots.accepts_writes(party.account));
+                let is_reversal = matches!(loan.operation.act, LoanAction::Reverse { .. });
+                let debits =
+                    transaction.events.iter().filter(|leg| is_reversal && leg.payer_shard == party.shard);
+                reversed_payouts.extend(debits.map(|leg| (party.account, leg.amount)));
+            } else if let Some(loan) = loan {
+                is_admitted &= self.serves_loan_event(&loan.operation, loan.party.is_some());
+                loan_events.push(loan.operation.clone());
+            }
+            for event in transaction.events.iter().filter(|_| *step != Step::Abort && loan.is_none()) {
                 if event.payer_shard == self.shard_number {
                     paid.push(event.to_marked());
                 } else if event.payee_shard == self.shard_number {
@@ -110,13 +147,19 @@ impl ShardLedger {
                 return Ok(Some(ServeError::Busy));
             }
         }
-        if paid.is_empty() {
+        if let Some(rejection) = self.held_funds_rejection(now_ns, &reversed_payouts) {
+            return Ok(Some(rejection));
+        }
+        if paid.is_empty() && loan_events.is_empty() {
             return Ok(None);
         }
         if !self.serves_all_customers(kind::RESERVE_ON_SOURCE, paid.as_bytes())?
             || self.may_lack_daily_allowance()
         {
             return Ok(Some(ServeError::Busy));
+        }
+        if !loan_events.is_empty() {
+            return self.access_rejection(now_ns, kind::LOANS, &LoanCommand::Orders(loan_events).encode());
         }
         self.access_rejection(now_ns, kind::RESERVE_ON_SOURCE, paid.as_bytes())
     }
@@ -138,7 +181,7 @@ impl ShardLedger {
         let attempt = transaction.attempt;
         match step {
             Step::Check => self.try_side(now_ns, &transaction, SideAction::Check, is_queued),
-            Step::Claim if self.claims.contains(attempt) => Ok(Verdict::Passed),
+            Step::Claim if self.claims.transaction(attempt).is_some() => Ok(Verdict::Passed),
             Step::Claim => {
                 let verdict = self.try_side(now_ns, &transaction, SideAction::Claim, is_queued)?;
                 if verdict == Verdict::Passed {
@@ -215,6 +258,12 @@ impl ShardLedger {
     }
 
     fn committed_verdict(&self, transaction: &Transaction, shard: u32) -> io::Result<Verdict> {
+        if let Some(loan) = &transaction.loan {
+            let applied = self.storage.book().applied_loan_operation(loan.operation.id);
+            let own =
+                applied.filter(|_| shard == transaction.decider).map(|(_, timestamp)| (0, timestamp.get()));
+            return Ok(Verdict::Committed(own.into_iter().collect()));
+        }
         let mut timestamps = Vec::new();
         for (index, event) in
             transaction.events.iter().enumerate().filter(|(_, event)| event.payer_shard == shard)
@@ -231,7 +280,11 @@ impl ShardLedger {
             event.is_cross_shard() && event.payee_shard == self.shard_number && event.payee_code().is_none()
         };
         let code_of = |id| self.storage.book().account(id).map_or(0, |account| account.code.get());
-        let due = transaction.events.iter().enumerate().filter(|(_, event)| is_due(event));
+        let due = transaction
+            .events
+            .iter()
+            .enumerate()
+            .filter(|(_, event)| transaction.loan.is_none() && is_due(event));
         due.map(|(index, event)| (index, code_of(event.transfer.credit_account_id))).collect()
     }
 
@@ -243,6 +296,12 @@ impl ShardLedger {
         action: SideAction,
         is_queued: bool,
     ) -> io::Result<Verdict> {
+        if is_queued {
+            return Ok(Verdict::Waits);
+        }
+        if let Some(loan) = &transaction.loan {
+            return self.try_loan_side(now_ns, (transaction, loan), action);
+        }
         let pendings = self.storage.book().pendings();
         for (index, event) in transaction.side(self.shard_number) {
             let placed = &transaction.events[index];
@@ -250,11 +309,7 @@ impl ShardLedger {
                 && placed.payee_code().is_none()
                 && self.needs_payee_code(&placed.transfer);
             let is_undecided = |id| pendings.get(id).is_some_and(|pending| !pending.is_recorded());
-            if is_queued
-                || lacks_code
-                || named_ids(&event).any(is_undecided)
-                || self.needs_exact_balance(&event)
-            {
+            if lacks_code || named_ids(&event).any(is_undecided) || self.needs_exact_balance(&event) {
                 return Ok(Verdict::Waits);
             }
             if event.flags.intersects(POST_OR_VOID_FLAGS)
@@ -289,6 +344,9 @@ impl ShardLedger {
         transaction: &Transaction,
         action: SideAction,
     ) -> io::Result<Verdict> {
+        if let Some(loan) = &transaction.loan {
+            return self.apply_loan_side(now_ns, (transaction, loan), action);
+        }
         let (indexes, events): (Vec<usize>, Vec<Transfer>) = transaction.side(self.shard_number).unzip();
         let (mut clearing, mut amounts, mut remote_payees) =
             (ClearingAccounts::default(), BTreeMap::new(), BTreeMap::new());
@@ -312,7 +370,10 @@ impl ShardLedger {
         };
         let timestamp_count = self.storage.book().timestamp_count(&Command::CreateTransfers(&events));
         let (_, last) = self.next_index_and_timestamp(now_ns, timestamp_count)?;
-        Ok(match self.storage.apply_side((action, &events), last, &facts).map_err(ledger_io_error)? {
+        let result = self.storage.apply_side(&Command::CreateTransfers(&events), &facts, |book, prefetch| {
+            book.apply_side((action, &events), last, prefetch, &facts)
+        });
+        Ok(match result.map_err(ledger_io_error)? {
             SideResult::Done => Verdict::Passed,
             SideResult::OtherAmounts(amounts) => Verdict::OtherAmounts(
                 amounts.into_iter().map(|(position, amount)| (indexes[position], amount.get())).collect(),
@@ -340,10 +401,15 @@ impl ShardLedger {
 
     /// Returns bounds on the funds that an account will have once all its pending amounts have ended, if it has a limit.
     fn funds_of(&self, id: AccountId) -> Option<RangeInclusive<Amount>> {
+        let account = self.storage.book().account(id)?;
+        self.funds_of_any_account(id)
+            .filter(|_| account.flags.contains(AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS))
+    }
+
+    /// Like [`Self::funds_of`], whether or not the account has a limit.
+    pub(super) fn funds_of_any_account(&self, id: AccountId) -> Option<RangeInclusive<Amount>> {
         let book = self.storage.book();
-        let account = book
-            .account(id)
-            .filter(|one| one.flags.contains(AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS))?;
+        let account = book.account(id)?;
         let credits =
             account.credits_posted.saturating_add(book.accounts().limit(book.accounts().slot_of(id)?));
         let least = credits.saturating_sub(account.debits_posted).saturating_sub(account.debits_pending);
@@ -361,15 +427,7 @@ impl ShardLedger {
                 let needed = credits.fold(amount, |needed, credit| needed.saturating_sub(credit.amount));
                 self.funds_of(payer).is_some_and(|funds| needed <= *funds.end())
             }
-            Some(
-                Status::ExceedsCustomerDayMax
-                | Status::ExceedsCustomerYearMax
-                | Status::ExceedsCustomerOwedMax
-                | Status::ExceedsHolds
-                | Status::ExceedsDayMax
-                | Status::ExceedsTotalMax
-                | Status::ExceedsPaymentsMax,
-            ) => self.claims.concerns(payer),
+            Some(status) if is_spending_limit(status) => self.claims.concerns(payer),
             Some(Status::ExceedsDebits | Status::ExceedsCustomerBalanceMax) => {
                 self.claims.concerns(transfer.credit_account_id)
             }
@@ -377,7 +435,23 @@ impl ShardLedger {
         }
     }
 
-    /// Returns whether a command of ordinary transfers must wait: it names a claimed id, closes a claimed account, or spends
+    /// Returns whether a debit may need funds that depend on a claim. `debits` sums those of a command by account.
+    pub(super) fn may_need_claimed_funds(
+        &self,
+        payer: AccountId,
+        amount: Amount,
+        debits: &mut BTreeMap<AccountId, Amount>,
+    ) -> bool {
+        let funds =
+            Some(payer).filter(|payer| self.claims.concerns(*payer)).and_then(|payer| self.funds_of(payer));
+        funds.filter(|funds| amount <= *funds.end()).is_some_and(|funds| {
+            let sum = debits.entry(payer).or_default();
+            *sum = sum.saturating_add(amount);
+            *sum > *funds.start()
+        })
+    }
+
+    /// Returns whether a command of ordinary transfers or loan events must wait: it names a claimed id, closes a claimed account, or spends
     /// funds that depend on a claim. Steps from other shards and payments of day-end treat claimed funds as reserved, so
     /// that a claim for a lost decider does not hold them up.
     pub(super) fn must_wait_for_claims(&self, number: u16, body: &[u8]) -> io::Result<bool> {
@@ -391,6 +465,10 @@ impl ShardLedger {
             kind::APPLY_LEG_ON_TARGET | kind::ABANDON_LEG_ON_TARGET => {
                 (steps::decode_step(body).map_err(invalid_entry_error)?.1, false)
             }
+            kind::LOANS => {
+                let Ok(LoanCommand::Orders(events)) = LoanCommand::decode(body) else { return Ok(false) };
+                return Ok(self.loan_events_must_wait(&events));
+            }
             _other => return Ok(false),
         };
         let pendings = self.storage.book().pendings();
@@ -401,15 +479,7 @@ impl ShardLedger {
             let (payer, flags) = (event.debit_account_id, event.flags);
             let may_wait =
                 is_from_client && !flags.intersects(LEDGER_INITIATED_FLAG.with(POST_OR_VOID_FLAGS));
-            let funds = Some(payer)
-                .filter(|payer| may_wait && self.claims.concerns(*payer))
-                .and_then(|payer| self.funds_of(payer));
-            let is_uncertain = funds.filter(|funds| event.amount <= *funds.end()).is_some_and(|funds| {
-                let sum = debits.entry(payer).or_default();
-                *sum = sum.saturating_add(event.amount);
-                *sum > *funds.start()
-            });
-            is_uncertain
+            (may_wait && self.may_need_claimed_funds(payer, event.amount, &mut debits))
                 || named_ids(event).any(is_claimed)
                 || ((may_wait || flags.intersects(CLOSING_FLAGS)) && self.needs_exact_balance(event))
         }))

@@ -28,8 +28,8 @@ use fen_book::loan::product::Product;
 use fen_book::mark::payments_account;
 use fen_book::voucher::is_general_ledger_account;
 use fen_book::{
-    Account, AccountFlags, AccountId, AccountOpening, Behaviour, ChainEnd, LimitChange, ProductNumber,
-    Transfer, TransferFlags,
+    Account, AccountFlags, AccountId, AccountOpening, Amount, Behaviour, ChainEnd, LimitChange,
+    ProductNumber, Transfer, TransferFlags,
 };
 use zerocopy::IntoBytes as _;
 
@@ -296,9 +296,17 @@ impl<'a> CommandAuthoriser<'a> {
             });
             self.authorise(operation, touched)
         }))?;
+        self.check_reversal_debits(
+            events.iter().filter_map(|order| self.authorisation_facts.debit_of_payout_reversal(order)),
+        )
+    }
+
+    /// Requires approval if the reversals of loan events take held funds with these debits.
+    pub(crate) fn check_reversal_debits(
+        &self,
+        debits: impl Iterator<Item = (AccountId, Amount)>,
+    ) -> Result<(), AccessDenial> {
         self.check_held_funds(Operation::Reverse, || {
-            let debits =
-                events.iter().filter_map(|order| self.authorisation_facts.debit_of_payout_reversal(order));
             held_funds::first_account_short_of_funds(debits, |account| {
                 self.authorisation_facts.funds_free_of_holds(account)
             })

@@ -108,6 +108,8 @@ pub trait AuthorisationFacts {
 pub struct LoanEventDetails {
     /// Zero if this shard does not hold the loan.
     pub ledger: u32,
+    /// The account that the event debits or credits, in decimal.
+    pub account: Option<String>,
     /// The product's id, in decimal.
     pub product: String,
     /// The amount in minor units, in decimal.

@@ -20,6 +20,7 @@ use crate::transaction::events_in_steps;
 use fen_base::entry_batch::PackedCommand;
 use fen_base::error::ServeError;
 use fen_book::id_homes::IdRegistration;
+use fen_book::loan::command::LoanCommand;
 use fen_book::{Command, ReferencedKeys, TransferId};
 use fen_raft::{Executor, ReplicationGroup};
 use fen_store::journal::Journal;
@@ -111,7 +112,10 @@ fn referenced_keys(command: &PackedCommand) -> Option<ReferencedKeys> {
         return Some(ReferencedKeys { ids, ..ReferencedKeys::default() });
     }
     if number == kind::START_TRANSACTIONS {
-        return Some(ReferencedKeys::by(&Command::CreateTransfers(&events_in_steps(body))));
+        let (transfers, loan_events) = events_in_steps(body);
+        let mut keys = ReferencedKeys::by(&Command::CreateTransfers(&transfers));
+        keys.ids.extend(ReferencedKeys::by(&Command::Loans(&LoanCommand::Orders(loan_events).encode())).ids);
+        return Some(keys);
     }
     let book_kind = if number == kind::RESERVE_ON_SOURCE { kind::CREATE_TRANSFERS } else { number };
     kind::body_layout(book_kind)?;

@@ -14,8 +14,7 @@ use fen_book::home::{Home, Slots, home};
 use fen_book::non_money::{NonMoneyCommand, NonMoneyRecord};
 use fen_book::other_shards::CONSENT_COPY_ACCOUNT;
 use fen_book::{
-    Account, AccountId, Balances, Book, BusinessDate, RecordNumber, Timestamp, Transfer, TransferFlags,
-    TransferId,
+    Account, AccountId, Balances, Book, BusinessDate, RecordNumber, Timestamp, Transfer, TransferId,
 };
 use fen_json::report::Report;
 use fen_ledger::feed::Gap;
@@ -255,15 +254,15 @@ fn report_record_as_gap(gaps: &mut Vec<Gap>, position: FeedPosition, reason: &Ar
     }
 }
 
-/// Reports each cross-shard payment only on the payer's shard, from payer to payee, and each consent withdrawal only
+/// Reports each cross-shard payment only on the payer's or the loan's shard, from payer to payee, and each consent withdrawal only
 /// on its account's shard.
 fn deduplicate_across_shards(mut page: FeedPage) -> FeedPage {
     page.changes.retain_mut(|(_, change)| match change {
         Change::Applied(record) => !is_consent_copy(record),
         Change::Transfer(record) => {
-            let is_payees = record.flags.contains(TransferFlags::FROM_OTHER_SHARD);
+            let is_copy = record.is_reported_by_other_shard();
             *record = to_submitted_transfer(record);
-            !is_payees
+            !is_copy
         }
         Change::Opened(_) | Change::Expired(_) | Change::Burned(_) => true,
     });

@@ -67,8 +67,8 @@ impl Claims {
         self.by_attempt.values().map(|claim| &claim.transaction)
     }
 
-    pub(crate) fn contains(&self, attempt: TransferId) -> bool {
-        self.by_attempt.contains_key(&attempt)
+    pub(crate) fn transaction(&self, attempt: TransferId) -> Option<&Transaction> {
+        self.by_attempt.get(&attempt).map(|claim| &claim.transaction)
     }
 
     /// Returns whether a claim concerns an account or another one of its customer.

@@ -6,6 +6,7 @@
 
 use crate::prefetch::Prefetch;
 use crate::quantity::{AccountId, Amount, Code, Timestamp, TransferId};
+use crate::remote_account::RemoteAccount;
 use crate::{LoanNumber, ProductNumber};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -24,6 +25,8 @@ pub struct CrossShardFacts {
     /// Present if the transfers are a [side of a chain](crate::side). It has the amounts that all sides assume for the
     /// balancing transfers between shards.
     pub chain_amounts: Option<BTreeMap<TransferId, Amount>>,
+    /// The account of a loan event, if the two are on different shards.
+    pub remote_account: Option<RemoteAccount>,
     /// The transfers that continue, reverse or abandon an earlier payment.
     pub payment_steps: BTreeMap<TransferId, PaymentStep>,
     /// The payees on other shards, for the transfers whose payer has a spending rule.

@@ -71,6 +71,7 @@ pub mod preview;
 pub mod read;
 pub mod receivables;
 mod referenced_keys;
+pub mod remote_account;
 mod remote_security;
 mod restored_index;
 pub mod restriction;

@@ -15,7 +15,7 @@ use crate::journal::movement::{AccountSide, Movement};
 use crate::loan::portfolio::Portfolio;
 use crate::quantity::{AccountId, AccountSlot, Amount, RecordNumber, TIMESTAMP_MAX, Timestamp};
 use crate::restriction::register::AccountRestrictions;
-use crate::transfer::{Transfer, TransferFlags};
+use crate::transfer::Transfer;
 use core::ops::{ControlFlow, Range};
 use std::collections::BTreeMap;
 
@@ -92,10 +92,10 @@ impl QueryFilter {
     }
 
     /// Returns whether a journal record is a transfer that matches the filter, ignoring its timestamp. A
-    /// cross-shard payment is returned only by the payer's shard.
+    /// cross-shard payment is returned by only one of its shards.
     pub fn matches_transfer(&self, record: &Transfer) -> bool {
         record.is_money_transfer()
-            && !record.flags.contains(TransferFlags::FROM_OTHER_SHARD)
+            && !record.is_reported_by_other_shard()
             && field_matches(self.user_data_128, record.user_data_128)
             && field_matches(self.user_data_64, record.user_data_64)
             && field_matches(self.user_data_32, record.user_data_32)

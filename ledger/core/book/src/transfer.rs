@@ -175,11 +175,27 @@ impl Transfer {
     /// Returns whether a loan event or day-end posted this record. Besides the code, it has an id that only the bank
     /// can use, or a product's control account, on which a client cannot use that code.
     pub fn is_loan_posting(&self) -> bool {
-        let is_control = |account| product_bits_from_account_id(account).is_some_and(|product| product != 0);
         self.has_loan_code()
             && (is_bank_generated_id(self.id.get())
-                || is_control(self.debit_account_id)
-                || is_control(self.credit_account_id))
+                || is_control_account(self.debit_account_id)
+                || is_control_account(self.credit_account_id)
+                || self.is_leg_of_remote_loan())
+    }
+
+    /// Returns whether this is the account's record of an event on another shard's loan.
+    fn is_leg_of_remote_loan(&self) -> bool {
+        self.flags.intersects(TransferFlags::CROSS_SHARD)
+            && self.has_loan_code()
+            && is_control_account(AccountId::new(self.pending_id.get()))
+    }
+
+    /// Returns whether this is the record of a payment between shards that lookups, searches and the change feed omit. They
+    /// report the payer's record, or that of the loan's shard for a loan event.
+    #[inline]
+    pub fn is_reported_by_other_shard(&self) -> bool {
+        let is_incoming = self.flags.contains(TransferFlags::FROM_OTHER_SHARD);
+        self.is_leg_of_remote_loan()
+            || (is_incoming && !(self.has_loan_code() && is_control_account(self.credit_account_id)))
     }
 
     /// Returns whether this journal record is a transfer rather than a burned-id marker, an expiry or a
@@ -193,6 +209,10 @@ impl Transfer {
     pub const fn ended_pending_id(&self) -> TransferId {
         if self.flags.intersects(TransferFlags::CROSS_SHARD) { TransferId::ZERO } else { self.pending_id }
     }
+}
+
+fn is_control_account(account: AccountId) -> bool {
+    product_bits_from_account_id(account).is_some_and(|product| product != 0)
 }
 
 /// Returns whether a transfer is a receivable, recourse or remainder that day-end requested with a value date.

@@ -334,6 +334,50 @@ async fn a_recovered_shard_keeps_the_loan_ids_guarantees_and_limits_of_other_sha
 }
 
 #[tokio::test]
+async fn a_recovered_shard_repeats_its_side_of_loan_payments() {
+    let mut bank = ShardedBank::new();
+    let (healthy, lost) = (bank.account_ids_on_shard(1), bank.account_ids_on_shard(2));
+    let accounts @ [anna, ben, suspense] = [&healthy[0], &lost[0], &lost[1]].map(String::as_str);
+    for account in [anna, ben] {
+        bank.succeed(&format!("account open {account} --currency JPY"));
+    }
+    bank.succeed(&format!("account open {suspense} --currency JPY --bank"));
+    let disburse = |id: u32, account: &str| json!({"op": "disburse", "id": id, "loan_id": id, "product_id": 7, "account_id": account, "amount": 1_000});
+    let repay = |id: u32, loan: u32, account: &str, amount: u32| json!({"op": "repay", "id": id, "loan_id": loan, "account_id": account, "amount": amount});
+    for command in [
+        json!({"op": "put_product", "id": 7, "ledger": 392, "daily_rate": "1", "periods": 10, "period": {"unit": "day", "every": 1}}),
+        json!({"op": "day_end", "through": "2026-04-30"}),
+        disburse(1, anna),
+        disburse(2, ben),
+        json!({"op": "day_end", "through": "2026-05-01"}),
+    ] {
+        assert_eq!(bank.execute_status(&command), "created", "{command}");
+    }
+
+    // Shard 2 loses a payment from its account, one to its loan, and a loan that was repaid in part.
+    bank.back_up("first").await;
+    let payments = [repay(10, 1, ben, 110), repay(11, 2, anna, 50)];
+    for command in payments.iter().chain(&[disburse(3, ben), repay(12, 3, anna, 7)]) {
+        assert_eq!(bank.execute_status(command), "created", "{command}");
+    }
+    let lookup = format!("{}\n", json!({"op": "lookup_loans", "ids": [1, 2]}));
+    let loans = bank.exec(&lookup);
+    bank.lose_archived_tail("first");
+    bank.replace_lost_node().await;
+    bank.succeed(&format!(
+        "cluster recover-shard backup node-4.toml --shard 2 --accept-data-loss --suspense {suspense}"
+    ));
+    bank.nodes.start(4);
+    bank.await_health().await;
+    bank.succeed("verify");
+    for command in &payments {
+        assert_eq!(bank.execute_status(command), "exists", "{command}");
+    }
+    assert_eq!(bank.exec(&lookup), loans);
+    assert_eq!(accounts.map(|account| bank.balance(account)), [943, 890, 7]);
+}
+
+#[tokio::test]
 async fn a_recovered_shard_rejects_the_ids_that_other_shards_have_registered_on_it() {
     let mut bank = ShardedBank::new();
     let (healthy, lost) = (bank.account_ids_on_shard(1), bank.account_ids_on_shard(2));

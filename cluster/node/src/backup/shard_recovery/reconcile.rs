@@ -234,6 +234,7 @@ impl ReconciliationAttempt<'_> {
             LostShardStep::CommittedChain(ref chain) => {
                 self.apply_step(transaction::Step::Commit, chain).map(drop)
             }
+            LostShardStep::PostedLoanEvent(ref event) => self.replay_loan_event(event),
             LostShardStep::PostedChainEvent(ref event) => self.replay_chain_event(event.clone()),
             LostShardStep::OrderedDayEndPayment { payment, is_posted } => {
                 if is_posted || has_posted(&self.shard_ledger, payment.id)? {
@@ -257,6 +258,18 @@ impl ReconciliationAttempt<'_> {
         let view = views.into_iter().next();
         view.map(|view| view.verdict)
             .ok_or_else(|| rejected_step_error("chain", transaction.events[0].transfer.id))
+    }
+
+    /// Repeats an event on a loan of this shard, if it still has the same legs.
+    fn replay_loan_event(&mut self, transaction: &Transaction) -> io::Result<()> {
+        if self.apply_step(transaction::Step::Repeat, transaction)? == Verdict::Passed {
+            self.transfers.extend(transaction.events.iter().map(|leg| RecoveredTransfer {
+                transfer: leg.transfer,
+                is_outgoing: leg.payer_shard == transaction.decider,
+                suspense_substitution: None,
+            }));
+        }
+        Ok(())
     }
 
     /// Repeats the only event of a transaction. One within this shard is lost if it is rejected, like any local transfer.
@@ -289,7 +302,11 @@ impl ReconciliationAttempt<'_> {
         let status = match self.apply_step(transaction::Step::Repeat, &transaction)? {
             Verdict::Rejected(rejection) => Status::from_number(rejection.status),
             Verdict::Passed => Some(Status::Created),
-            Verdict::Waits | Verdict::OtherAmounts(_) | Verdict::Committed(_) | Verdict::Aborted => None,
+            Verdict::Waits
+            | Verdict::OtherAmounts(_)
+            | Verdict::Legs(_)
+            | Verdict::Committed(_)
+            | Verdict::Aborted => None,
         };
         let status = status.ok_or_else(|| rejected_step_error("chain", id))?;
         self.record_transfer_outcome(

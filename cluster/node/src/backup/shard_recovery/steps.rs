@@ -48,6 +48,8 @@ pub(super) enum LostShardStep {
     PostedOrVoidedReservation(LegEnd),
     /// A transaction has committed, so the lost shard's claim must be posted, if it still has one.
     CommittedChain(Transaction),
+    /// The lost shard decided this loan event. Legs that it cannot post again follow as chain events.
+    PostedLoanEvent(Transaction),
     /// A committed transaction had this one event on the lost shard.
     PostedChainEvent(Transaction),
     /// The lost shard changed lending state or id markers that this command restores.
@@ -198,7 +200,11 @@ impl<'a> LostShardStepCollector<'a> {
 
     fn add_committed_chain(&mut self, transaction: Transaction, time: u64) {
         let own = transaction.events.iter().filter(|event| event.side(self.lost_shard).is_some());
-        let events: Vec<_> = own.map(|event| Transaction { events: vec![*event], ..transaction }).collect();
+        let events: Vec<_> =
+            own.map(|event| Transaction { events: vec![*event], loan: None, ..transaction }).collect();
+        if transaction.loan.is_some() && transaction.decider == self.lost_shard {
+            self.steps.push((time, LostShardStep::PostedLoanEvent(transaction.clone())));
+        }
         self.steps.push((time, LostShardStep::CommittedChain(transaction)));
         self.steps.extend(events.into_iter().map(|event| (time, LostShardStep::PostedChainEvent(event))));
     }
@@ -303,7 +309,9 @@ impl<'a> LostShardStepCollector<'a> {
         let phase = |step: &LostShardStep| match step {
             LostShardStep::CommittedChain(_) => 0,
             LostShardStep::PostedChainEvent(one) if one.events[0].payer_shard != lost_shard => 1,
-            LostShardStep::ReceivedTransfer { .. } | LostShardStep::PostedOrVoidedIncomingLeg { .. } => 1,
+            LostShardStep::PostedLoanEvent(_)
+            | LostShardStep::ReceivedTransfer { .. }
+            | LostShardStep::PostedOrVoidedIncomingLeg { .. } => 1,
             LostShardStep::ChangedState(_) => 2,
             LostShardStep::SentTransfer { .. }
             | LostShardStep::PostedOrVoidedReservation(_)

@@ -28,7 +28,9 @@ impl LedgerFacts<'_> {
         let details = |order: &LoanOperation| {
             let (ledger, product) = self.loan_ledger_and_product(order, classify_loan_event(&order.act).1);
             let amount = amount_of_loan_event(order, self).get();
-            LoanEventDetails { ledger, product: product.to_string(), amount: amount.to_string() }
+            let payment = self.ledger.storage.book().requested_loan_payment(order);
+            let account = payment.map(|payment| payment.account.to_string());
+            LoanEventDetails { ledger, account, product: product.to_string(), amount: amount.to_string() }
         };
         orders.iter().map(details).collect()
     }

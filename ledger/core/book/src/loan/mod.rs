@@ -28,6 +28,7 @@ mod scans;
 pub(crate) mod timestamps;
 pub mod view;
 
+pub use apply::LoanPayment;
 pub use fen_loans::{
     allocation, classes, codes, contract, control, event, fees, holidays, lifecycle, migration, money,
     position, pricing, product, product_status, row, sale, share, status, subsidy,

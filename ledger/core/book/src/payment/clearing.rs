@@ -103,6 +103,8 @@ pub enum Step {
     Hold = 5,
     /// The marker with the outcome of an attempt to post a chain that spans shards.
     Outcome = 6,
+    /// The next leg of a loan event with a [remote account](crate::remote_account).
+    LoanLeg = 7,
 }
 
 /// The steps that change a customer's posted balance.
@@ -124,6 +126,7 @@ pub fn step_id(transfer: TransferId, step: Step) -> TransferId {
         Step::Release => 4,
         Step::Hold => 5,
         Step::Outcome => 6,
+        Step::LoanLeg => 7,
     };
     let mut hasher = Sha256::new();
     hasher.update(b"fen clearing 2");

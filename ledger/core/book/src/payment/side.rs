@@ -83,7 +83,7 @@ impl Book {
         result
     }
 
-    fn release_claims(&mut self, events: &[Transfer], timestamp: Timestamp) {
+    pub(crate) fn release_claims(&mut self, events: &[Transfer], timestamp: Timestamp) {
         for event in events {
             let claim = *self.pendings.find_in_flight_payment(event.id).expect("the side is claimed");
             self.release_outgoing_payment(&TransferPlan {
@@ -100,7 +100,7 @@ impl Book {
         }
     }
 
-    fn claim(&mut self, plan: &TransferPlan) {
+    pub(crate) fn claim(&mut self, plan: &TransferPlan) {
         assert!(matches!(plan.effect, BalanceEffect::Post), "only immediate transfers are claimed");
         let record = Transfer { flags: TransferFlags::CLAIMED, pending_id: TransferId::ZERO, ..plan.record };
         let effect = BalanceEffect::Reserve(TransferFlags::NONE);

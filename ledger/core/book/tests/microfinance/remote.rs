@@ -285,7 +285,10 @@ fn two_shards_match_a_single_book_despite_duplicate_messages() {
 
 /// Returns books in which Bo guarantees 4,000.00 of Anna's loan, of which 1,000.00 is overdue.
 fn books_with_overdue_loan(count: u128) -> ShardedTestBooks {
-    let mut books = ShardedTestBooks::new(count);
+    with_overdue_loan(ShardedTestBooks::new(count))
+}
+
+fn with_overdue_loan(mut books: ShardedTestBooks) -> ShardedTestBooks {
     assert_eq!(books.submit(ANNA, &guarantee(LOAN, 9, 400_000)), "guarantor_not_found");
     assert_eq!(books.submit(ANNA, &guarantee(LOAN, BO, 5_000_001)), "exceeds_free_funds");
     assert_eq!(books.submit(ANNA, &guarantee(LOAN, BO, 400_000)), "created");
@@ -451,11 +454,12 @@ fn repayment_by_bo(amount: u128) -> LoanAction {
     LoanAction::Repay { account_id: AccountId::new(BO), amount: Amount::new(amount), in_advance: None }
 }
 
+/// Only behaviour version 6 queues refunds. Later ones use a transaction.
 #[test]
 fn payments_of_a_separated_payer_are_refunded_as_in_a_single_book() {
     let (account_id, amount) = (AccountId::new(BO), Amount::new(5_000));
     let states = [false, true].map(|is_split| {
-        let mut books = ShardedTestBooks::new(1);
+        let mut books = ShardedTestBooks::with_behaviour(1, Behaviour::V6);
         let events = [215_000, 30_000, 20_000].map(|amount| books.post_loan_event(repayment_by_bo(amount)));
         if is_split {
             books.separate_anna_from_bo();
@@ -491,7 +495,7 @@ fn payments_of_a_separated_payer_are_refunded_as_in_a_single_book() {
 
 #[test]
 fn refund_to_a_closed_account_waits_until_it_is_reopened() {
-    let mut books = ShardedTestBooks::new(1);
+    let mut books = ShardedTestBooks::with_behaviour(1, Behaviour::V6);
     let event_id = books.post_loan_event(repayment_by_bo(215_000));
     books.separate_anna_from_bo();
     let flags = TransferFlags::PENDING.with(TransferFlags::CLOSING_DEBIT);
@@ -522,7 +526,7 @@ fn refund_to_a_closed_account_waits_until_it_is_reopened() {
 
 #[test]
 fn refund_in_flight_is_paid_once_after_a_second_split() {
-    let mut books = ShardedTestBooks::new(1);
+    let mut books = ShardedTestBooks::with_behaviour(1, Behaviour::V6);
     let event_id = books.post_loan_event(repayment_by_bo(215_000));
     books.separate_anna_from_bo();
     books.post_loan_event(LoanAction::Reverse { event_id });
@@ -539,7 +543,7 @@ fn refund_in_flight_is_paid_once_after_a_second_split() {
 
 #[test]
 fn repayment_called_before_a_split_is_refunded_once() {
-    let mut books = books_with_overdue_loan(1);
+    let mut books = with_overdue_loan(ShardedTestBooks::with_behaviour(1, Behaviour::V6));
     let clock = books.bank_of_account(ANNA).book.clock().get();
     assert_eq!(books.submit(ANNA, &call_guarantee_action(1)), "created");
     books.separate_anna_from_bo();
@@ -573,7 +577,7 @@ fn set_customer_state(bank: &mut Bank, account: u128, state: CustomerState) {
 #[test]
 fn payer_who_was_closed_at_a_split_is_refunded_after_reopening() {
     for is_split in [false, true] {
-        let mut books = ShardedTestBooks::new(1);
+        let mut books = ShardedTestBooks::with_behaviour(1, Behaviour::V6);
         let [event_id, _] = [215_000, 20_000].map(|amount| books.post_loan_event(repayment_by_bo(amount)));
         books.bank_of_account(BO).pay(BO, CASH, 4_765_000);
         set_customer_state(books.bank_of_account(BO), BO, CustomerState::Closed);

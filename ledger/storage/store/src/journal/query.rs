@@ -9,7 +9,7 @@ use crate::segment::{
     BLOCKS_PER_SEGMENT, RECORDS_PER_BLOCK, RecordBlock, SegmentReader, field, first_record, from_halves,
     high_half, low_half, timestamps_overlap, u32_to_usize, usize_to_u32,
 };
-use fen_book::{QueryFilter, RecordNumber, TransferFlags};
+use fen_book::{QueryFilter, RecordNumber};
 use std::collections::VecDeque;
 use std::ops::Range;
 use std::sync::Arc;
@@ -104,7 +104,9 @@ impl<'a> QueryTransfers<'a> {
             let record_number = RecordNumber::new(first + row as u64);
             if self.record_range.contains(&record_number) {
                 let record = reader.read_record(number, row)?;
-                self.buffered_records.push_back(FoundRecord { number: record_number, record });
+                if !record.is_reported_by_other_shard() {
+                    self.buffered_records.push_back(FoundRecord { number: record_number, record });
+                }
             }
         }
         Ok(())
@@ -140,7 +142,6 @@ fn matches_filter(filter: &QueryFilter, block: &RecordBlock, row: usize) -> bool
         && timestamp >= filter.timestamp_min
         && (filter.timestamp_max.is_zero() || timestamp <= filter.timestamp_max)
         && is_transfer(block, row)
-        && !block.flags(row).contains(TransferFlags::FROM_OTHER_SHARD)
 }
 
 impl Iterator for QueryTransfers<'_> {

@@ -8,6 +8,9 @@ mod posting;
 mod precalculation;
 mod repricing;
 mod sale;
+mod side;
+
+pub use side::LoanPayment;
 
 use crate::Book;
 use crate::account::{Account, AccountFlags};
@@ -19,8 +22,10 @@ use crate::loan::plan::{CompactLoanDestination, LoanPlan, LoanPlanner, LoanRegis
 use crate::loan::register::LoanSlot;
 use crate::loan::timestamps::TIMESTAMPS_PER_EVENT;
 use crate::outcome::TimestampedStatus;
+use crate::payment::clearing::is_clearing;
 use crate::payment::reversal::reversal_id;
 use crate::quantity::{AccountSlot, Amount, Code, Timestamp, TransferId};
+use crate::remote_account::RemoteAccount;
 use fen_loans::codes::{CONTROL_CODE, EVENT_CODE};
 use fen_loans::compact::PrecalculatedRepayment;
 use fen_loans::control::{Position, Role, control_account};
@@ -144,23 +149,40 @@ impl Book {
         context: &CommandContext<'_>,
         precalculated_repayment: Option<(LoanSlot, &PrecalculatedRepayment)>,
     ) -> TimestampedStatus<LoanStatus> {
+        match self.plan_loan_operation(operation, initiator, timestamp, context, precalculated_repayment) {
+            Ok(plan) => self.post_loan_operation(operation, plan, initiator, timestamp, context),
+            Err(rejection) => rejection,
+        }
+    }
+
+    /// Fills in what an operation omits, and plans it.
+    #[inline]
+    fn plan_loan_operation(
+        &mut self,
+        operation: &mut LoanOperation,
+        initiator: Originator,
+        timestamp: Timestamp,
+        context: &CommandContext<'_>,
+        precalculated_repayment: Option<(LoanSlot, &PrecalculatedRepayment)>,
+    ) -> Result<LoanPlan, TimestampedStatus<LoanStatus>> {
         if initiator == Originator::Client && self.is_loan_event_id_taken(operation, context.prefetch) {
             let status = LoanStatus::Payment(crate::CreateTransferStatus::IdUsedByAnotherPayer);
-            return TimestampedStatus { timestamp, status };
+            return Err(TimestampedStatus { timestamp, status });
         }
         let opens = operation.act.opening().is_some();
         if (opens || !self.behaviour().applies_loan_events_to_takings_loans())
             && self.microfinance.takings_loans_by_id.contains_key(&operation.loan_id)
         {
             let status = if opens { LoanStatus::LoanExists } else { LoanStatus::LoanNotFound };
-            return TimestampedStatus { timestamp, status };
+            return Err(TimestampedStatus { timestamp, status });
         }
+        let remote_funds = context.cross_shard.remote_account.as_ref().and_then(RemoteAccount::spendable);
         if self.microfinance.has_takings_loans() && !opens {
-            self.fill_takings_defaults(operation);
+            self.fill_takings_defaults(operation, remote_funds);
         }
         self.loans.fill_defaults(operation, timestamp);
         self.record_month_end_before_change(operation.loan_id);
-        self.resolve_due_amount(operation);
+        self.resolve_due_amount(operation, remote_funds);
         let planner = LoanPlanner {
             book: self,
             loans: &self.loans,
@@ -171,58 +193,60 @@ impl Book {
             sequence: timestamp.get(),
             precalculated_repayment,
         };
-        let records = self.journal_tail.next_number();
-        let planned =
-            planner.plan(operation).and_then(|plan| match self.retryable_rejection(operation, &plan) {
-                Some(status) => Err((status, None)),
-                None => Ok(plan),
-            });
-        match planned {
-            Ok(plan) => match self.check_payer_and_post(operation, &plan, initiator, timestamp, context) {
-                Ok(()) => {
-                    let product_id = plan.product_id;
-                    let has_posted = self.journal_tail.next_number() > records;
-                    let refund = plan.remote_payee.zip(plan.external_account_change);
-                    let oldest_unpaid = self.oldest_unpaid_date_of(operation.loan_id);
-                    self.record_event_in_loan_register(operation, plan, timestamp);
-                    if let Some((payee, (_, change))) = refund {
-                        self.queue_remote_refund(product_id, operation.loan_id, payee, -change);
-                    }
-                    self.update_security_after_event(operation, refund.is_some());
-                    if !has_posted || !operation.act.operation().spec().is_recorded_as_transfers {
-                        self.record_loan_event(operation, product_id, timestamp);
-                    }
-                    self.record_notice_of_event(operation, oldest_unpaid, timestamp);
-                    TimestampedStatus { timestamp, status: LoanStatus::Created }
-                }
-                Err(status) => {
-                    self.mark_event_id_rejected(operation.id, status);
-                    TimestampedStatus { timestamp, status }
-                }
-            },
-            Err(rejection) => rejected_outcome(rejection, timestamp),
+        planner.plan(operation).map_err(|rejection| rejected_outcome(rejection, timestamp))
+    }
+
+    /// Posts and records a planned operation, unless its account rejects it.
+    #[inline]
+    fn post_loan_operation(
+        &mut self,
+        operation: &LoanOperation,
+        plan: LoanPlan,
+        initiator: Originator,
+        timestamp: Timestamp,
+        context: &CommandContext<'_>,
+    ) -> TimestampedStatus<LoanStatus> {
+        if let Some(status) = self.retryable_rejection(operation, &plan, context.cross_shard) {
+            return TimestampedStatus { timestamp, status };
         }
+        let records = self.journal_tail.next_number();
+        if let Err(status) = self.check_payer_and_post(operation, &plan, initiator, timestamp, context) {
+            self.mark_event_id_rejected(operation.id, status);
+            return TimestampedStatus { timestamp, status };
+        }
+        let product_id = plan.product_id;
+        let has_posted = self.journal_tail.next_number() > records;
+        let refund = plan.remote_payee.zip(plan.external_account_change);
+        let is_remote = refund.is_some() || self.remote_account_of(&plan, context.cross_shard).is_some();
+        let oldest_unpaid = self.oldest_unpaid_date_of(operation.loan_id);
+        self.record_event_in_loan_register(operation, plan, timestamp);
+        if let Some((payee, (_, change))) = refund {
+            self.queue_remote_refund(product_id, operation.loan_id, payee, -change);
+        }
+        self.update_security_after_event(operation, is_remote);
+        if !has_posted || !operation.act.operation().spec().is_recorded_as_transfers {
+            self.record_loan_event(operation, product_id, timestamp);
+        }
+        self.record_notice_of_event(operation, oldest_unpaid, timestamp);
+        TimestampedStatus { timestamp, status: LoanStatus::Created }
     }
 
     /// Returns the status with which an account rejects a reversal whose id is derived from its event. The caller has no
     /// other id to retry with, so this rejection does not use it up.
-    fn retryable_rejection(&self, operation: &LoanOperation, plan: &LoanPlan) -> Option<LoanStatus> {
+    fn retryable_rejection(
+        &self,
+        operation: &LoanOperation,
+        plan: &LoanPlan,
+        facts: &CrossShardFacts,
+    ) -> Option<LoanStatus> {
         let LoanAction::Reverse { event_id } = operation.act else { return None };
         let (slot, money) = plan.external_account_change.filter(|(_, money)| !money.is_zero())?;
         let is_derived = [!event_id, reversal_id(TransferId::new(event_id)).get()].contains(&operation.id);
-        if !is_derived
-            || !self.behaviour().retries_loan_reversals()
-            || self.account_accepts_posting(slot, money)
-        {
+        if !is_derived || !self.behaviour().retries_loan_reversals() {
             return None;
         }
-        Some(if self.accounts.get(slot).flags.contains(AccountFlags::CLOSED) {
-            LoanStatus::AccountAlreadyClosed
-        } else if money.is_positive() {
-            LoanStatus::ExceedsCredits
-        } else {
-            LoanStatus::ExceedsDebits
-        })
+        self.remote_account_of(plan, facts)
+            .map_or_else(|| self.posting_rejection(slot, money), RemoteAccount::rejection)
     }
 
     /// Returns the status with which planning would reject a client's event, if it were the latest one.
@@ -241,8 +265,8 @@ impl Book {
     }
 
     /// Resolves a repayment of the amount due to a concrete amount. If the account has less and the product
-    /// allows partial collection, uses the available balance.
-    fn resolve_due_amount(&self, operation: &mut LoanOperation) {
+    /// allows partial collection, uses the available balance, which is `remote_funds` for an account on another shard.
+    fn resolve_due_amount(&self, operation: &mut LoanOperation, remote_funds: Option<Money>) {
         let LoanAction::Repay { account_id, amount, .. } = &mut operation.act else { return };
         if *amount != ALL_AMOUNTS_DUE {
             return;
@@ -264,7 +288,7 @@ impl Book {
             self.loans.product_at_version(agreement.product_id, agreement.product_version).collects_in_full;
         let borrower_slot = account_id.is_zero().then_some(self.loans.register.account_slot(slot));
         let payer = borrower_slot.or_else(|| self.accounts.slot_of(*account_id));
-        let available = payer.map_or(due, |payer| self.spendable_amount(payer));
+        let available = payer.map(|payer| self.spendable_amount(payer)).or(remote_funds).unwrap_or(due);
         let is_partial = !in_full && available.is_positive() && available < due;
         *amount = if is_partial { available } else { due }.to_amount();
     }
@@ -279,14 +303,18 @@ impl Book {
         timestamp: Timestamp,
         context: &CommandContext<'_>,
     ) -> Result<(), LoanStatus> {
+        if let Some(remote) = self.remote_account_of(plan, context.cross_shard) {
+            remote.rejection().map_or(Ok(()), Err)?;
+            let counted_spending = remote.standing.map_or(0, |standing| standing.counted_spending);
+            return self.post_loan_plan(operation, plan, counted_spending, timestamp, context);
+        }
         let voluntary = self.voluntary_payment(operation, plan, initiator);
         if let Some(voluntary) = &voluntary
             && let Some(rejection) = self.repayment_rejection(operation.id, voluntary, timestamp, context)
         {
             return Err(LoanStatus::Payment(rejection));
         }
-        let counted_spending =
-            voluntary.map_or(0, |voluntary| u64::try_from(voluntary.amount.get()).unwrap_or(u64::MAX));
+        let counted_spending = voluntary.map_or(0, |voluntary| voluntary.counted_amount());
         self.post_loan_plan(operation, plan, counted_spending, timestamp, context)?;
         if let Some(voluntary) = &voluntary {
             self.add_repayment_to_spending(voluntary, timestamp);
@@ -295,6 +323,18 @@ impl Book {
             self.remove_repayment_from_spending(operation, timestamp, context);
         }
         Ok(())
+    }
+
+    /// Returns the change that a plan posts to the product's control accounts, and the provision relief that it ends.
+    #[inline]
+    fn posted_change(&self, operation: &LoanOperation, plan: &LoanPlan) -> (Position, Money) {
+        let mut change = plan.control_account_change;
+        change.add(&accrued_interest_change(plan.unbilled_interest_increase));
+        if !plan.sale_gain.is_zero() {
+            change[Role::Sold] -= plan.sale_gain;
+        }
+        let relief = self.adjust_for_provision_relief(operation.loan_id, &mut change);
+        (change, relief)
     }
 
     /// Posts a plan's changes to the product's control accounts and to the external account.
@@ -306,26 +346,22 @@ impl Book {
         timestamp: Timestamp,
         context: &CommandContext<'_>,
     ) -> Result<(), LoanStatus> {
-        let marks = SharedTransferFields {
-            first_id: Some(operation.id),
-            counted_spending,
-            loan_id: operation.loan_id,
-            code: EVENT_CODE.saturating_add(operation.act.number()),
-            day: operation.effective_on.get(),
-        };
-        let mut change = plan.control_account_change;
-        change.add(&accrued_interest_change(plan.unbilled_interest_increase));
         let extra_final_leg = self.sale_gain_or_loss_leg(plan, timestamp, context)?;
-        if extra_final_leg.is_some() {
-            change[Role::Sold] -= plan.sale_gain;
-        }
-        let relief = self.adjust_for_provision_relief(operation.loan_id, &mut change);
+        let (change, relief) = self.posted_change(operation, plan);
+        // The legs of a remote account are posted against the clearing account of the two shards.
+        let leg = context.cross_shard.remote_account.as_ref().and_then(|remote| remote.legs.first());
+        let clearing = leg.and_then(|leg| {
+            [leg.debit_account_id, leg.credit_account_id].into_iter().find(|id| is_clearing(*id))
+        });
+        let clearing = clearing.and_then(|id| self.accounts.slot_of(id));
         let posting = LoanChangeToPost {
             product_id: plan.product_id,
             control_account_change: &change,
-            external_account_change: plan.external_account_change,
+            external_account_change: plan
+                .external_account_change
+                .map(|(slot, money)| (clearing.unwrap_or(slot), money)),
             extra_final_leg,
-            shared_fields: &marks,
+            shared_fields: &shared_fields_of(operation, counted_spending),
         };
         match self.change_in_own_month(operation, plan) {
             Some(own_month) => self.post_in_two_months(&posting, &own_month, timestamp, context)?,
@@ -420,6 +456,16 @@ impl Book {
     pub(crate) fn debit_amount_max(&self, slot: AccountSlot) -> u128 {
         let is_bounded = self.accounts.get(slot).flags.contains(AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS);
         if is_bounded { self.spendable_amount(slot).to_amount().get() } else { u128::MAX }
+    }
+}
+
+fn shared_fields_of(operation: &LoanOperation, counted_spending: u64) -> SharedTransferFields {
+    SharedTransferFields {
+        first_id: Some(operation.id),
+        counted_spending,
+        loan_id: operation.loan_id,
+        code: EVENT_CODE.saturating_add(operation.act.number()),
+        day: operation.effective_on.get(),
     }
 }
 

@@ -17,6 +17,7 @@ use crate::loan::plan::LoanPlan;
 use crate::payment::plan::{PaymentToCheck, PlanningView};
 use crate::quantity::{AccountId, AccountSlot, Amount, Code, Timestamp, TransferId};
 use crate::status::CreateTransferStatus;
+use crate::transfer::Transfer;
 use fen_loans::codes::CONTROL_CODE;
 use fen_loans::control::{Role, control_account};
 
@@ -26,12 +27,40 @@ pub(super) struct VoluntaryPayment {
     payer: AccountSlot,
     /// The repayment's payee: the control account for the loan's principal.
     payee: AccountId,
-    pub(super) amount: Amount,
+    amount: Amount,
     /// Whether the loan repayment reduces the payer's own debt by the same amount.
     is_for_own_loan: bool,
 }
 
+impl VoluntaryPayment {
+    /// Returns the amount as the event's first transfer records it.
+    pub(super) fn counted_amount(&self) -> u64 {
+        u64::try_from(self.amount.get()).unwrap_or(u64::MAX)
+    }
+}
+
 impl Book {
+    fn is_restricted_payer(&self, payer: AccountSlot) -> bool {
+        let account = self.accounts.get(payer);
+        account.flags.contains(AccountFlags::RESTRICTED)
+            || self.account_restrictions.customers.restricted_state(account.id).is_some()
+    }
+
+    /// Returns a payment towards another customer's loan, if the paying account or its customer is restricted.
+    pub(super) fn third_party_payment(
+        &self,
+        payer: AccountSlot,
+        payee: AccountId,
+        amount: Amount,
+    ) -> Option<VoluntaryPayment> {
+        (!amount.is_zero() && self.is_restricted_payer(payer)).then_some(VoluntaryPayment {
+            payer,
+            payee,
+            amount,
+            is_for_own_loan: false,
+        })
+    }
+
     /// Returns the voluntary part of a client's repayment, if the paying account or its customer is restricted.
     pub(super) fn voluntary_payment(
         &self,
@@ -42,14 +71,11 @@ impl Book {
         let repays = operation.act.payment_direction() == Some(PaymentDirection::Collected);
         let (payer, moved) =
             plan.external_account_change.filter(|_| repays && initiator == Originator::Client)?;
-        let account = self.accounts.get(payer);
-        let is_restricted = account.flags.contains(AccountFlags::RESTRICTED)
-            || self.account_restrictions.customers.restricted_state(account.id).is_some();
-        if !is_restricted || !self.behaviour().counts_voluntary_repayments_as_payments() {
+        if !self.is_restricted_payer(payer) || !self.behaviour().counts_voluntary_repayments_as_payments() {
             return None;
         }
         let borrower = self.borrower_of(operation.loan_id)?;
-        let is_for_own_loan = customer_id_of(borrower) == customer_id_of(account.id);
+        let is_for_own_loan = customer_id_of(borrower) == customer_id_of(self.accounts.get(payer).id);
         let voluntary = if !is_for_own_loan {
             moved
         } else if matches!(operation.act, LoanAction::Recover { .. }) {
@@ -108,11 +134,17 @@ impl Book {
     ) {
         let LoanAction::Reverse { event_id } = operation.act else { return };
         let view = PlanningView { book: self, context, planned_chain_changes: None };
-        let Some(paid) = view.find_record(TransferId::new(event_id)).copied() else { return };
+        if let Some(paid) = view.find_record(TransferId::new(event_id)).copied() {
+            self.return_counted_repayment(&paid, timestamp);
+        }
+    }
+
+    /// Reverses the spending that the first transfer of a repayment records.
+    pub(super) fn return_counted_repayment(&mut self, paid: &Transfer, timestamp: Timestamp) {
         let Some(account_slot) = self
             .accounts
             .slot_of(paid.debit_account_id)
-            .filter(|_| paid.user_data_64 > 0 && !counts_in_own_month(&paid))
+            .filter(|_| paid.user_data_64 > 0 && !counts_in_own_month(paid))
         else {
             return;
         };

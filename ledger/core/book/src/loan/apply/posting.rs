@@ -90,6 +90,9 @@ impl Book {
         };
         let chain = PostingTransferChain {
             legs: &leg_buffer,
+            remote_legs: external
+                .and(context.cross_shard.remote_account.as_ref())
+                .map_or(&[][..], |remote| &remote.legs),
             shared_fields: posting.shared_fields,
             ledger,
             first_timestamp,
@@ -126,6 +129,18 @@ impl Book {
             return false;
         }
         external.is_none_or(|(slot, money)| self.account_accepts_posting(slot, money))
+    }
+
+    /// Returns the reason why an account may not be debited (positive) or credited (negative) by this amount.
+    pub(super) fn posting_rejection(&self, slot: AccountSlot, money: Money) -> Option<LoanStatus> {
+        let status = if self.accounts.get(slot).flags.contains(AccountFlags::CLOSED) {
+            LoanStatus::AccountAlreadyClosed
+        } else if money.is_positive() {
+            LoanStatus::ExceedsCredits
+        } else {
+            LoanStatus::ExceedsDebits
+        };
+        (!self.account_accepts_posting(slot, money)).then_some(status)
     }
 
     /// Returns whether an account may be debited (positive) or credited (negative) by this amount.
@@ -201,22 +216,24 @@ fn plan_fields_to_compare(plan: &TransferPlan) -> (Transfer, AccountSlot, Accoun
 }
 
 /// The transfers of a posting.
-struct PostingTransferChain<'a> {
-    legs: &'a [TransferLeg],
-    shared_fields: &'a SharedTransferFields,
-    ledger: LedgerCode,
+pub(super) struct PostingTransferChain<'a> {
+    pub(super) legs: &'a [TransferLeg],
+    /// The records of the first transfers, if their account is on another shard.
+    pub(super) remote_legs: &'a [Transfer],
+    pub(super) shared_fields: &'a SharedTransferFields,
+    pub(super) ledger: LedgerCode,
     /// The timestamp of the first transfer.
-    first_timestamp: u64,
+    pub(super) first_timestamp: u64,
 }
 
 impl PostingTransferChain<'_> {
     /// Builds one transfer of the chain, without a timestamp.
-    fn build_transfer(&self, book: &Book, index: usize) -> Transfer {
+    pub(super) fn build_transfer(&self, book: &Book, index: usize) -> Transfer {
         let Self { legs, shared_fields, ledger, .. } = *self;
         let leg = &legs[index];
         let generated_id = bank_generated_transfer_id(self.leg_timestamp(index));
         let is_last = index.saturating_add(1) == legs.len();
-        Transfer {
+        let local = Transfer {
             id: shared_fields.first_id.filter(|_| index == 0).map_or(generated_id, TransferId::new),
             debit_account_id: book.accounts.get(leg.debit).id,
             credit_account_id: book.accounts.get(leg.credit).id,
@@ -232,7 +249,8 @@ impl PostingTransferChain<'_> {
             code: Code::new(shared_fields.code),
             flags: if is_last { TransferFlags::NONE } else { TransferFlags::LINKED },
             ..Transfer::default()
-        }
+        };
+        self.remote_legs.get(index).map_or(local, |leg| Transfer { user_data_64: local.user_data_64, ..*leg })
     }
 
     fn leg_timestamp(&self, index: usize) -> Timestamp {

@@ -22,6 +22,9 @@ impl LoanPlanner<'_> {
 
     /// Returns whether an account's customer is closed. The record that a split left behind is outdated and ignored.
     pub(super) fn is_customer_closed(&self, account: AccountId) -> bool {
+        if let Some(remote) = self.remote_account(account) {
+            return remote.is_customer_closed();
+        }
         let is_copy =
             self.loans.behaviour.refunds_loan_payments_across_shards() && !self.accounts.serves(account);
         !is_copy && self.account_restrictions.customers.is_closed(account)

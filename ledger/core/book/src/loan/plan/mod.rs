@@ -1,6 +1,7 @@
 //! Plans a loan operation. The result is the first violated rule, in the order of [`LoanStatus`](Status), or
 //! the postings to make.
 
+mod legacy;
 mod lending;
 mod limits;
 mod migration;
@@ -12,11 +13,11 @@ use crate::account::AccountFlags;
 use crate::accounts::Accounts;
 use crate::bank_ids::{Originator, is_bank_generated_id};
 use crate::context::CrossShardFacts;
-use crate::home::home;
 use crate::loan::loans::{LoanEvaluation, Loans};
 use crate::loan::order::{LoanAction, LoanOperation, PaymentDirection, event_kind};
 use crate::loan::register::LoanSlot;
 use crate::quantity::{AccountId, AccountSlot, Timestamp};
+use crate::remote_account::RemoteAccount;
 use crate::restriction::register::AccountRestrictionRegister;
 use crate::{LoanNumber, ProductNumber};
 use fen_loans::allocation::InAdvance;
@@ -44,8 +45,8 @@ pub(crate) struct LoanPlan {
     pub(crate) sale_gain: Money,
     /// The external account and the amount debited (positive) or credited (negative).
     pub(crate) external_account_change: Option<(AccountSlot, Money)>,
-    /// The account on another shard that is owed the credit. The external account is then the product's
-    /// clearing account.
+    /// In behaviour version 6, the account on another shard that is owed the credit. The external account is then the
+    /// product's clearing account.
     pub(crate) remote_payee: Option<AccountId>,
     /// The business date, which the operation sets if it is the first event.
     pub(crate) today: Day,
@@ -220,7 +221,9 @@ impl LoanPlanner<'_> {
         {
             return Err(Status::IdMustNotBeZero);
         }
-        if !self.account_restrictions.customers.is_empty() && !self.converts_existing_debt() {
+        let may_be_closed =
+            !self.account_restrictions.customers.is_empty() || self.cross_shard.remote_account.is_some();
+        if may_be_closed && !self.converts_existing_debt() {
             self.check_customer_status(operation)?;
         }
         if self.book.served_takings_loan(operation.loan_id).is_some() {
@@ -250,8 +253,21 @@ impl LoanPlanner<'_> {
 
     /// Validates an account that will be debited or credited.
     fn check_account(&self, id: AccountId, product: &Product) -> Result<AccountSlot, Status> {
-        let slot = self.accounts.slot_of(id).ok_or(Status::AccountNotFound)?;
-        self.check_account_in_slot(slot, product)
+        if let Some(remote) = self.remote_account(id) {
+            remote.check(product.ledger)?;
+            return self.slot_or_stand_in(id, product);
+        }
+        self.check_account_in_slot(self.slot_or_stand_in(id, product)?, product)
+    }
+
+    fn remote_account(&self, id: AccountId) -> Option<&RemoteAccount> {
+        self.cross_shard.remote_account.as_ref().filter(|remote| remote.id == id)
+    }
+
+    /// Returns an account's slot. The product's clearing account stands in for an account on another shard.
+    fn slot_or_stand_in(&self, id: AccountId, product: &Product) -> Result<AccountSlot, Status> {
+        let id = self.remote_account(id).map_or(id, |_| control_account(product.number(), Role::Clearing));
+        self.accounts.slot_of(id).ok_or(Status::AccountNotFound)
     }
 
     fn check_account_in_slot(&self, slot: AccountSlot, product: &Product) -> Result<AccountSlot, Status> {
@@ -271,28 +287,6 @@ impl LoanPlanner<'_> {
             return Err(Status::AccountAlreadyClosed);
         }
         Ok(slot)
-    }
-
-    /// Returns the product's clearing account, if a credit to `payee` goes through it because a split has
-    /// separated that account from the borrower. The copy that the split left here is outdated, so only its
-    /// immutable fields are read.
-    fn clearing_for_remote_payee(
-        &self,
-        payee: AccountId,
-        borrower: AccountId,
-        product: &Product,
-    ) -> Option<AccountSlot> {
-        let is_separated =
-            !self.accounts.serves(payee) && self.accounts.serves(borrower) && home(borrower).slot().is_some();
-        if !is_separated || !self.loans.behaviour.refunds_loan_payments_across_shards() {
-            return None;
-        }
-        let account = self.accounts.get(self.accounts.slot_including_unserved(payee)?);
-        let accepts_any_credit = account.ledger == product.ledger
-            && !account.flags.contains(AccountFlags::CREDITS_MUST_NOT_EXCEED_DEBITS);
-        self.accounts
-            .slot_of(control_account(product.number(), Role::Clearing))
-            .filter(|_| accepts_any_credit)
     }
 
     fn build_event(&self, operation: &LoanOperation, on: Day, kind: EventKind) -> Event {
@@ -335,7 +329,8 @@ impl LoanPlanner<'_> {
             .clearing_for_remote_payee(account, loan.account_id, self.loans.product_of(&loan))
             .filter(|_| direction == Some(PaymentDirection::Collected));
         let remote_payee = clearing.map(|_| account);
-        let account = clearing.or_else(|| self.accounts.slot_of(account)).ok_or(Status::AccountNotFound)?;
+        let account =
+            clearing.map_or_else(|| self.slot_or_stand_in(account, self.loans.product_of(&loan)), Ok)?;
         let mut loan = loan.into_owned();
         loan.events.retain(|event| event.id != event_id);
         if let LoanAction::Migrate(migration) = &reversed.act {

@@ -219,13 +219,13 @@ impl Book {
     }
 
     /// Updates a loan's security after an event. Reversing a called repayment refunds the party and restores their
-    /// liability. The refund is already queued if the party paid directly, before a split moved them away.
+    /// liability. The event itself refunds a party who paid directly, before a split moved them away.
     #[inline]
-    pub(crate) fn update_security_after_event(&mut self, operation: &LoanOperation, is_refund_queued: bool) {
+    pub(crate) fn update_security_after_event(&mut self, operation: &LoanOperation, is_refunded: bool) {
         if let LoanAction::Reverse { event_id } = &operation.act
             && let Some((link, amount)) = self.microfinance.security_call_repayments.remove(event_id)
         {
-            if !is_refund_queued {
+            if !is_refunded {
                 self.record_remote_party_clearing(link, -amount);
             }
             self.record_guarantee_call_payment(

@@ -57,8 +57,8 @@ impl Book {
     }
 
     /// Fills in what an operation on a takings loan omits: the loan of a reversal, the date of a retry, and the
-    /// amount due.
-    pub(crate) fn fill_takings_defaults(&self, operation: &mut LoanOperation) {
+    /// amount due. `remote_funds` are those of a payer on another shard.
+    pub(crate) fn fill_takings_defaults(&self, operation: &mut LoanOperation, remote_funds: Option<Money>) {
         let original = self.takings_event(operation.id).map(|event| &event.operation);
         if operation.loan_id.is_zero() {
             let referenced = operation.act.referenced_event_id().and_then(|id| self.takings_event(id));
@@ -77,7 +77,7 @@ impl Book {
             let payer = if account_id.is_zero() { Some(key.0) } else { self.accounts.slot_of(*account_id) };
             let in_full =
                 self.loans.product_at_version(loan.product_id, loan.product_version).collects_in_full;
-            let available = payer.map(|payer| self.spendable_amount(payer));
+            let available = payer.map(|payer| self.spendable_amount(payer)).or(remote_funds);
             let collected = available
                 .filter(|available| !in_full && available.is_positive())
                 .into_iter()
