@@ -31,6 +31,7 @@ mod loan_view;
 mod microfinance;
 mod migration;
 mod opening_form;
+mod payment;
 mod payment_forms;
 mod period;
 mod picker;
@@ -103,6 +104,7 @@ pub(crate) fn routes() -> Router<ConsoleState> {
         .route("/console/transfers/{transfer}/post", post(transfer::post_reservation))
         .route("/console/transfers/{transfer}/release", post(transfer::void_reservation))
         .route("/console/transfers/{transfer}/reverse", post(transfer::reverse_transfer))
+        .route("/console/payments/{payment}/{step}", post(payment::submit_step))
         .route("/console/loans/{loan}", get(loan::loan_page))
         .route("/console/loans/{loan}/quote", get(loan_quotes::payoff_quote_page))
         .route(

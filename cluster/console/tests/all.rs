@@ -9,6 +9,7 @@ mod bank;
 mod browser;
 mod counter;
 mod lending;
+mod payments;
 mod review;
 mod security;
 mod slow;

@@ -17,8 +17,8 @@ use fen_book::{Amount, TransferId};
 use fen_connection::{Connection, ConnectionError};
 use fen_customers::CustomerStore;
 use fen_json::command::{ExecCommand, parse_command};
-use fen_json::payments::{PaymentResponse, PaymentResult};
-use fen_ledger::payment::{NewStep, PaymentOutcome, Portion, StepKind};
+use fen_json::payments::PaymentResponse;
+use fen_ledger::payment::{NewStep, Portion, StepKind};
 use fen_workflows::files::to_single_line;
 use fen_workflows::language::localize_term;
 use fen_workflows::order::CommandOutcome;
@@ -191,11 +191,11 @@ fn create(arguments: &CreateArguments, json: bool) -> Result<Exit, Failure> {
     let ExecCommand::Payment(command, texts) = parsed else { unreachable!("the line creates a payment") };
     let sent = match books.data_directory() {
         _ if texts.is_empty() || crate::preview::is_requested() => {
-            connection.execute_payment(&command).map(describe)
+            connection.execute_payment(&command).map(Into::into)
         }
         Some(data) => {
             let file = CustomerStore::new(data.join(CUSTOMER_FILE_DIR), 0);
-            payment_texts::execute_with_texts(connection.as_ref(), &file, &command, &texts).map(describe)
+            payment_texts::execute_with_texts(connection.as_ref(), &file, &command, &texts).map(Into::into)
         }
         None => connection.execute_line(&line).map(|reply| {
             let result = serde_json::from_str::<Value>(&reply).unwrap_or_default()["results"][0].take();
@@ -224,11 +224,7 @@ fn take_step(
     let id =
         step.id.unwrap_or_else(|| new_id_for(&[first.debit_account_id.get(), first.credit_account_id.get()]));
     let sent = connection.execute_payment(&NewStep::command(TransferId::new(id), payment_id, kind, portion));
-    print_state(connection.as_ref(), &step.books, (id, step.payment), sent.map(describe), json)
-}
-
-fn describe(outcome: PaymentOutcome) -> CommandOutcome {
-    CommandOutcome { status: outcome.status.name().to_owned(), result: json!(PaymentResult::from(&outcome)) }
+    print_state(connection.as_ref(), &step.books, (id, step.payment), sent.map(Into::into), json)
 }
 
 /// Prints the outcome of the command with this id, and the payment as it is now.

@@ -21,7 +21,8 @@ use crate::layout;
 use crate::posted::{PostedForm, REVIEWED_FIELD};
 use fen_book::agreement::command::{AgreementAction, AgreementCommand};
 use fen_book::loan::command::LoanReply;
-use fen_book::{Reply, TimestampedStatus};
+use fen_book::mark::{Mark, Role};
+use fen_book::{Reply, TimeoutSeconds, TimestampedStatus};
 use fen_connection::{Connection, ConnectionError, ErrorCause, ErrorCode, Interceptor, Preview};
 use fen_ledger::Body;
 use maud::{Html, html};
@@ -30,6 +31,19 @@ use std::sync::OnceLock;
 
 fn digest(bytes: &[u8]) -> String {
     encode_hex(&Sha256::digest(bytes)[..16])
+}
+
+/// Returns the digest of a command, without the time that a capture leaves to the rest of its payment, which runs down.
+fn command_digest(command: &Body) -> String {
+    let mut command = command.clone();
+    if let Body::Transfers(transfers) = &mut command {
+        for rest in
+            transfers.iter_mut().filter(|one| Mark::of(one).is_some_and(|mark| mark.role == Role::Remainder))
+        {
+            rest.timeout = TimeoutSeconds::ZERO;
+        }
+    }
+    digest(command.command().encode().1)
 }
 
 /// Returns the review page, unless the form confirms exactly these `facts`. The page also shows `context`, which may
@@ -121,7 +135,7 @@ fn ask(
     forecast: &Forecast,
 ) -> Result<(), Error> {
     let facts = html! {
-        div.request data-command=(digest(command.command().encode().1)) { (render_command(books, command)) }
+        div.request data-command=(command_digest(command)) { (render_command(books, command)) }
         @for text in ["purpose", "narrative", "reason"].map(|field| posted.field_text(field)) {
             @if !text.is_empty() { p { q { (text) } } }
         }

@@ -164,6 +164,10 @@ pub(super) async fn transfer_page(session: Session, Path(raw_id): Path<String>) 
     let Some((transfer, reversal, state)) = found.await? else {
         return Err(Error::not_found(fill!(labels.no_payment, payment = raw_id)));
     };
+    if let Some(id) = fen_book::mark::payment_id_of(&transfer) {
+        let requester = render_requester(&session, id.get(), started_at).await;
+        return super::payment::payment_page(&session, id, requester).await;
+    }
     let purpose = session.query_customer_file(move |file| {
         let of_file =
             || payment_narrative(RemittanceStore::new(Some(file)).remittance_for_payment(&transfer), false);
@@ -304,7 +308,7 @@ pub(super) async fn reverse_transfer(Path(raw_id): Path<String>, posted: PostedF
     .await
 }
 
-fn transfer_url(id: u128) -> String {
+pub(super) fn transfer_url(id: u128) -> String {
     format!("/console/transfers/{}", format_id(id))
 }
 

@@ -4,7 +4,7 @@
 //! differ from the write.
 
 use crate::{Connection, ConnectionError, PendingReply, Query, QueryResponse, TransferIdState};
-use fen_book::{Account, AccountId, Reply, Transfer, TransferId};
+use fen_book::{Account, AccountId, Reply, Timestamp, Transfer, TransferId};
 use fen_ledger::Body;
 use std::ops::Deref;
 
@@ -53,6 +53,10 @@ where
 
     fn available_accounts(&self, ids: &[AccountId]) -> Result<Vec<Option<Account>>, ConnectionError> {
         self.books.available_accounts(ids)
+    }
+
+    fn clock(&self) -> Timestamp {
+        self.books.clock()
     }
 
     fn shard_count(&self) -> Option<usize> {

@@ -9,6 +9,8 @@ use fen_book::{
 };
 use fen_connection::{Connection, ConnectionError};
 use fen_json::FieldError;
+use fen_json::payments::PaymentResult;
+use fen_ledger::payment::PaymentOutcome;
 use fen_terms::Day;
 use serde_json::{Value, json};
 use std::fmt::Display;
@@ -28,6 +30,12 @@ impl<S: Display> From<&TimestampedStatus<S>> for CommandOutcome {
     fn from(outcome: &TimestampedStatus<S>) -> Self {
         let status = outcome.status.to_string();
         Self { result: json!({"timestamp": outcome.timestamp.get(), "status": status}), status }
+    }
+}
+
+impl From<PaymentOutcome> for CommandOutcome {
+    fn from(outcome: PaymentOutcome) -> Self {
+        Self { status: outcome.status.name().to_owned(), result: json!(PaymentResult::from(&outcome)) }
     }
 }
 

@@ -8,6 +8,7 @@ use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementO
 use fen_book::loan::command::LoanCommand;
 use fen_book::loan::money::Money;
 use fen_book::loan::order::{ALL_AMOUNTS_DUE, LoanAction, LoanOperation};
+use fen_book::mark::{Mark, Role};
 use fen_book::microfinance::MicrofinanceAction;
 use fen_book::{AccountId, Amount, BusinessDate, LoanNumber, Transfer, TransferFlags, reversal};
 use fen_connection::Connection;
@@ -99,7 +100,11 @@ pub(super) fn describe_events(books: &dyn Connection, command: &Body) -> Vec<Eve
         loan_events(command).iter().map(|event| describe_loan(books, event)).collect();
     events.extend(agreement_operations(command).iter().map(|order| describe_agreement(books, order)));
     if let Body::Transfers(transfers) = command {
-        events.extend(transfers.iter().map(|transfer| describe_transfer(books, transfer)));
+        // The other transfers of a payment with legs only keep its records.
+        let is_shown = |transfer: &&Transfer| {
+            Mark::of(transfer).is_none_or(|mark| mark.role.has_leg() || mark.role == Role::Void)
+        };
+        events.extend(transfers.iter().filter(is_shown).map(|transfer| describe_transfer(books, transfer)));
     } else if let Body::Limits(changes) = command {
         for change in changes {
             let mut event = Event::new(staff.change_limit);
@@ -152,6 +157,8 @@ fn describe_transfer(books: &dyn Connection, transfer: &Transfer) -> Event {
         staff.reservation
     } else if reversal::reversed_payment_id(transfer).is_some() {
         staff.reverse
+    } else if Mark::of(transfer).is_some_and(|mark| mark.role == Role::Refund) {
+        MessageCatalog::current().loan_servicing.refund
     } else if fen_book::voucher::is_voucher(transfer) {
         &voucher
     } else {

@@ -3,10 +3,12 @@
 use super::{PaymentFiles, PaymentFilesError};
 use crate::customer::{customer_accounts, customer_number, first_unsettled_obligation, loans_with_ledgers};
 use fen_book::Account;
+use fen_book::mark::{head_id, payment_id_of};
 use fen_book::payment_files::BatchEntry;
 use fen_connection::{ConnectionError, ErrorCode};
 use fen_customers::{
     CUSTOMERS_PER_REQUEST_MAX, CustomerFile, TextFile, TextRequest, displayed_description_keys,
+    payment_purpose_key,
 };
 use fen_ledger::EntryKind;
 use fen_payments::ids::FileIds;
@@ -163,6 +165,9 @@ impl PaymentFiles<'_> {
                         last_on = last_on.max(line.booked_on.day());
                     } else if line.transfer.credit_account_id == account.id {
                         keys.extend(BTreeSet::from(displayed_description_keys(&line.transfer)));
+                        // The head of a payment with legs has its reference and its metadata.
+                        let head = payment_id_of(&line.transfer).map(|payment| head_id(payment, 0).get());
+                        keys.extend(head.map(payment_purpose_key));
                     }
                 }
                 for payments in keys.chunks(CUSTOMERS_PER_REQUEST_MAX).map(<[u64]>::to_vec) {
