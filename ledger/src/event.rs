@@ -109,7 +109,14 @@ impl BusinessEvent {
             Role::Void => Self::of_payment(BusinessEventKind::PaymentVoided, record),
             Role::Refund => Self::of_payment(BusinessEventKind::PaymentRefunded, record)
                 .map(|event| Self { account_id: record.credit_account_id, ..event }),
-            _ => None,
+            Role::Leg
+            | Role::Reservation
+            | Role::Release
+            | Role::Remainder
+            | Role::Details
+            | Role::CaptureHead
+            | Role::VoidHead
+            | Role::RefundHead => None,
         }
     }
 

@@ -220,17 +220,17 @@ impl PaymentOutcome {
         let (cause, TimestampedStatus { timestamp, status }) =
             (cause.unwrap_or(0), outcomes[cause.unwrap_or(0)]);
         let leg = Mark::of(&chain[cause]).filter(|mark| mark.role.has_leg() && status != Status::Created);
-        let status = match status {
-            // A step that voided the reservation would have taken the head, so this is an imported expiry.
-            Status::PendingTransferExpired | Status::PendingTransferAlreadyVoided => {
+        if (Status::ExistsWithDifferentFlags..=Status::Exists).contains(&status) {
+            let status = PaymentStatus::Payment(PaymentRejection::ExistsWithDifferentRequest);
+            return Self { timestamp, status, leg: None };
+        }
+        // A step that voided the reservation would have taken the head, so a void here is an imported expiry.
+        let status =
+            if matches!(status, Status::PendingTransferExpired | Status::PendingTransferAlreadyVoided) {
                 PaymentStatus::Payment(PaymentRejection::PaymentExpired)
-            }
-            _ if (Status::ExistsWithDifferentFlags..=Status::Exists).contains(&status) => {
-                let status = PaymentStatus::Payment(PaymentRejection::ExistsWithDifferentRequest);
-                return Self { timestamp, status, leg: None };
-            }
-            _ => PaymentStatus::Transfer(status),
-        };
+            } else {
+                PaymentStatus::Transfer(status)
+            };
         Self { timestamp, status, leg: leg.map(|mark| mark.leg.into()) }
     }
 }

@@ -84,7 +84,7 @@ impl Gateway {
         })
         .await
         .inspect(|results| {
-            self.audit_first_rejection(|| results.iter().map(|one| one.name.as_str()).collect())
+            self.audit_first_rejection(|| results.iter().map(|one| one.name.as_str()).collect());
         })
     }
 

@@ -62,7 +62,7 @@ impl Gateway {
         self.authorize_and_run(content, call, || self.submit_authorized_loan_events(&orders, call))
             .await
             .inspect(|results| {
-                self.audit_first_rejection(|| results.iter().map(|one| one.name.as_str()).collect())
+                self.audit_first_rejection(|| results.iter().map(|one| one.name.as_str()).collect());
             })
     }
 

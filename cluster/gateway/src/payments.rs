@@ -208,10 +208,9 @@ impl Gateway {
             .flat_map(PaymentTexts::transfer_ids)
             .map(|id| description_keys(id)[0])
             .collect();
-        match self.execute_customer_request(CustomerRequest::ReadPaymentPurposes(keys), call).await? {
-            CustomerReply::Names(texts) => Ok(texts),
-            _other => Err(malformed_response()),
-        }
+        let reply = self.execute_customer_request(CustomerRequest::ReadPaymentPurposes(keys), call).await?;
+        let CustomerReply::Names(texts) = reply else { return Err(malformed_response()) };
+        Ok(texts)
     }
 
     /// Returns a page of the payments that have a reference.

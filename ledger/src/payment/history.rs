@@ -217,7 +217,14 @@ fn step_of(head: &Transfer) -> Option<(StepKind, Mark)> {
         Role::CaptureHead => Some((StepKind::Capture, mark)),
         Role::VoidHead => Some((StepKind::Void, mark)),
         Role::RefundHead => Some((StepKind::Refund, mark)),
-        _ => None,
+        Role::Leg
+        | Role::Reservation
+        | Role::Details
+        | Role::Release
+        | Role::Capture
+        | Role::Remainder
+        | Role::Void
+        | Role::Refund => None,
     }
 }
 

@@ -70,7 +70,7 @@ fn import_files(shards: &dyn CustomerFile, dir: &Path) -> io::Result<()> {
                     break;
                 }
                 ["erased", offset, length] => {
-                    erased_ranges.extend(offset.parse().ok().zip(length.parse().ok()))
+                    erased_ranges.extend(offset.parse().ok().zip(length.parse().ok()));
                 }
                 ["plain" | "loans"] => {
                     // Only the registry knows whether the file was held, and further index entries do no harm.

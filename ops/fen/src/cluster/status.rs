@@ -146,7 +146,7 @@ pub(super) fn format_cluster_status(overview: &ClusterStatus) -> String {
         );
         return text;
     }
-    text += &match problems.len() as u64 {
+    let verdict = match problems.len() as u64 {
         0 => ": all is well\n".to_owned(),
         number => {
             let (summary, things) =
@@ -154,6 +154,7 @@ pub(super) fn format_cluster_status(overview: &ClusterStatus) -> String {
             format!(": {summary}; {number} {things} to look at\n")
         }
     };
+    text += &verdict;
     let mut lines = vec![match (&overview.reply.standby, format_restorable_time(overview)) {
         (Some(wire::StandbyStatus { site, cluster, behind_ms, .. }), _) => {
             let seconds = count(behind_ms.div_ceil(1_000));

@@ -44,12 +44,17 @@ fn released_ledger_moves_its_texts_and_can_erase_them() {
         let fixture = unpack_fixture_to_temp_dir(&release, "ledger");
         let directory = fixture.path();
         assert!(has_staged_texts(&directory.join("ledger/batches")));
-        assert_eq!(count_rents(directory, "--data ledger"), ALL_RENTS, "{release:?}");
+        assert_eq!(count_rents(directory, "--data ledger"), ALL_RENTS, "{}", release.display());
         assert!(!has_staged_texts(&directory.join("ledger/batches")));
         for erasure in ["batch erase STANDING-2026-08-15 --item RENT-1", "batch standing erase RENT-2"] {
             output(auditor_command(directory), &format!("{erasure} --data ledger"));
         }
-        assert_eq!(count_rents(directory, "--data ledger --files nowhere"), [[1, 0], [3, 0]], "{release:?}");
+        assert_eq!(
+            count_rents(directory, "--data ledger --files nowhere"),
+            [[1, 0], [3, 0]],
+            "{}",
+            release.display()
+        );
     }
 }
 
@@ -65,7 +70,7 @@ pub(super) fn check_nodes(release: &Path, directory: &Path, endpoint: &str) {
         std::thread::sleep(Duration::from_millis(100));
     }
     let location = format!("--endpoint {endpoint} --files nowhere");
-    assert_eq!(count_rents(directory, &location), rents_of_cluster(release), "{release:?}");
+    assert_eq!(count_rents(directory, &location), rents_of_cluster(release), "{}", release.display());
 }
 
 /// A released backup has no texts. The directory from which its files were submitted supplies them.
@@ -75,9 +80,9 @@ pub(super) fn check_restored_cluster(release: &Path, directory: &Path, endpoints
     }
     let submitter = unpack_fixture_to_temp_dir(release, "cluster");
     let location = format!("--endpoint {endpoints} --files nowhere");
-    assert_eq!(count_rents(directory, &location), [[0; 2]; 2], "{release:?}");
+    assert_eq!(count_rents(directory, &location), [[0; 2]; 2], "{}", release.display());
     let mut command = auditor_command(submitter.path());
     command.env("FEN_TOKEN", "people/clerk-2");
     output(command, &format!("batch status --endpoint {endpoints} --files files"));
-    assert_eq!(count_rents(directory, &location), rents_of_cluster(release), "{release:?}");
+    assert_eq!(count_rents(directory, &location), rents_of_cluster(release), "{}", release.display());
 }

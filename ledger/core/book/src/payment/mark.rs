@@ -108,8 +108,10 @@ pub fn payment_id_of(transfer: &Transfer) -> Option<TransferId> {
     Some(match role {
         Role::Reservation if transfer.pending_id.is_zero() => member_id(transfer.id, index),
         Role::Reservation => member_id(transfer.pending_id, index),
-        _ if role.is_head() => head_id(transfer.id, index),
-        _ => TransferId::new(transfer.user_data_128),
+        Role::Details | Role::CaptureHead | Role::VoidHead | Role::RefundHead => head_id(transfer.id, index),
+        Role::Leg | Role::Release | Role::Capture | Role::Remainder | Role::Void | Role::Refund => {
+            TransferId::new(transfer.user_data_128)
+        }
     })
 }
 

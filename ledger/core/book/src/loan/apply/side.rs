@@ -115,7 +115,7 @@ impl Book {
         let now = self.begin_command(usize::try_from(TIMESTAMPS_PER_EVENT).unwrap_or(usize::MAX), last);
         self.expire_pending_transfers(now);
         let planned = self.plan_loan_operation(operation, Originator::Client, last, context, None);
-        let legs = planned.as_ref().map(|plan| self.remote_legs(operation, plan, facts)).unwrap_or_default();
+        let legs = planned.as_ref().map_or_default(|plan| self.remote_legs(operation, plan, facts));
         let assumed = facts.remote_account.iter().flat_map(|remote| &remote.legs);
         let result = match planned {
             Err(rejection) if action != SideAction::Check => LoanSideResult::Decided(rejection),
