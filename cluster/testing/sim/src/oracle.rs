@@ -111,8 +111,12 @@ pub fn shard_of_account(directory: &fen_cluster::directory::Directory, account: 
     }
 }
 
-/// Audits every replica and compares each of its accounts with the model.
-pub async fn check_replicas(sim_cluster: &SimCluster, models: &BTreeMap<u32, Model>, accounts: &[AccountId]) {
+/// Audits every replica and compares each of its accounts with the model, to which it adds the turnover of loan payments.
+pub async fn check_replicas(
+    sim_cluster: &SimCluster,
+    (models, loan_turnover): (&BTreeMap<u32, Model>, &loans::Turnover),
+    accounts: &[AccountId],
+) {
     let accounts = [accounts, &clearing_accounts(sim_cluster.highest_shard_number, CNY_LEDGER)].concat();
     let accounts = &accounts[..];
     for host in &sim_cluster.hosts {
@@ -152,13 +156,15 @@ pub async fn check_replicas(sim_cluster: &SimCluster, models: &BTreeMap<u32, Mod
             let expected = model.lookup_accounts(accounts);
             for (id, (book, model)) in accounts.iter().zip(actual.iter().zip(&expected)) {
                 let Some(book) = book else { continue };
-                if model.as_ref().map(balance_amounts) != Some(balance_amounts(book)) {
+                let (debits, credits) = loan_turnover.get(&(shard, *id)).copied().unwrap_or_default();
+                let model =
+                    model.as_ref().map(balance_amounts).map(|[a, b, c, d]| [a, b + debits, c, d + credits]);
+                if model != Some(balance_amounts(book)) {
                     sim_cluster.trace.record_failure(&format!(
                         "account {id:?} of shard {shard} on node {}: the ledger has {:?}, the model \
-                         has {:?}",
+                         has {model:?}",
                         host.node_id,
                         balance_amounts(book),
-                        model.as_ref().map(balance_amounts)
                     ));
                 }
             }

@@ -502,9 +502,12 @@ impl SimRun {
         } else {
             oracle::responses::check_responses(&self.sim_cluster, &trail, &history, &self.accounts)
         };
+        let loan_turnover = self
+            .cluster_directory()
+            .map_or_default(|directory| oracle::loans::clearing_turnover(&history, &directory));
         oracle::check_stored_transfers(&self.sim_cluster, &history, &trail).await;
         oracle::check_clearing_sums_to_zero(&self.sim_cluster).await;
-        oracle::check_replicas(&self.sim_cluster, &models, &self.accounts).await;
+        oracle::check_replicas(&self.sim_cluster, (&models, &loan_turnover), &self.accounts).await;
         self.restart_all_nodes().await;
         if self.trace.has_failed() {
             // The nodes may still be down, and the remaining oracles would report their data as lost.
@@ -513,7 +516,7 @@ impl SimRun {
         self.replica_digests.inspect_replicas(&self.sim_cluster).await;
         oracle::check_stored_transfers(&self.sim_cluster, &history, &trail).await;
         oracle::check_clearing_sums_to_zero(&self.sim_cluster).await;
-        oracle::check_replicas(&self.sim_cluster, &models, &self.accounts).await;
+        oracle::check_replicas(&self.sim_cluster, (&models, &loan_turnover), &self.accounts).await;
         let replay =
             |shard| (shard, self.sim_cluster.log_recorder.replay_shard_log(shard, &self.replica_digests));
         let shards = self.cluster_directory().map_or_default(|directory| directory.shards.clone());

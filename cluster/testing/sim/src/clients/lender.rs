@@ -210,17 +210,20 @@ impl Lender {
             return order(LoanNumber(id), LoanAction::Disburse(opening));
         }
         let index = rng.random_index(self.loans.len());
+        // Half of the payments come from the account of any borrower, on any shard.
+        let payer = if rng.chance(500_000) { index } else { rng.random_index(self.loans.len()) };
+        let account_id = self.loans[payer].account;
         let loan = &mut self.loans[index];
         let amount = Amount::new(u128::from(rng.between(1, 300_000)));
         let operation = match rng.below(8) {
-            0 => LoanAction::Prepay { account_id: loan.account, amount },
+            0 => LoanAction::Prepay { account_id, amount },
             1 => LoanAction::Charge { kind: ChargeKind::Fee, amount, due_on: self.business_date },
             2 if !loan.reversible_event_ids.is_empty() => {
                 let event_id =
                     loan.reversible_event_ids.swap_remove(rng.random_index(loan.reversible_event_ids.len()));
                 LoanAction::Reverse { event_id }
             }
-            _repayment => LoanAction::Repay { account_id: loan.account, amount, in_advance: None },
+            _repayment => LoanAction::Repay { account_id, amount, in_advance: None },
         };
         if !matches!(operation, LoanAction::Reverse { .. }) {
             loan.reversible_event_ids.push(id);

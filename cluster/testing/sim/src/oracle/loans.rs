@@ -3,16 +3,21 @@
 //!
 //! The audit of every replica checks that loans agree with the control accounts and with their own events.
 
-use crate::clients::ClientHistory;
+use crate::clients::{CNY_LEDGER, ClientHistory};
 use crate::oracle::shadow_book::{AppliedCommand, ReplayedLog};
+use crate::oracle::shard_of_account;
 use crate::oracle::trail::ReconstructedHistory;
 use crate::trace::RunTrace;
 use fen_api::{replies, wire};
-use fen_book::command::kind;
+use fen_book::clearing::clearing_account;
 use fen_book::loan::command::{LoanCommand, LoanReply};
 use fen_book::loan::event::EventId;
+use fen_book::loan::order::{LoanAction, LoanOperation};
 use fen_book::loan::status::LoanStatus;
-use fen_book::{BusinessDate, TimestampedStatus};
+use fen_book::{AccountId, BusinessDate, Timestamp, TimestampedStatus};
+use fen_cluster::directory::Directory;
+use fen_cluster::shard::kind;
+use fen_cluster::shard::transaction::{Step, Verdict, View, decode_steps};
 use prost::Message;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -24,6 +29,7 @@ pub fn check_loans(trace: &RunTrace, history: &ClientHistory, shards: &BTreeMap<
     let mut outcomes = LoanOutcomesByEvent::new();
     for (shard, replay) in shards {
         collect_outcomes(trace, *shard, &replay.commands, &mut outcomes);
+        collect_decisions(trace, &replay.commands, &mut outcomes);
     }
     let dates: BTreeSet<_> = shards.values().map(|replay| replay.final_business_date).collect();
     if dates.len() > 1 {
@@ -53,6 +59,45 @@ pub fn check_loans(trace: &RunTrace, history: &ClientHistory, shards: &BTreeMap<
         }
     }
     check_business_date_monotonic(trace, history);
+}
+
+/// The debits and credits of accounts, by shard.
+pub type Turnover = BTreeMap<(u32, AccountId), (u128, u128)>;
+
+/// Returns what the acknowledged loan payments between shards, and their reversals, must have posted to the clearing accounts.
+pub fn clearing_turnover(history: &ClientHistory, directory: &Directory) -> Turnover {
+    let is_posted = |outcome: TimestampedStatus<LoanStatus>| {
+        matches!(outcome.status, LoanStatus::Created | LoanStatus::Exists)
+    };
+    let posted = history.loan_events.iter().filter(|request| request.outcome.is_some_and(is_posted));
+    let posted: BTreeMap<EventId, _> = posted.map(|one| (one.loan_command.id, &one.loan_command)).collect();
+    let opened = posted.values().filter_map(|event| Some((event.loan_id, event.act.opening()?.account_id)));
+    let borrowers: BTreeMap<_, _> = opened.collect();
+    let payment = |event: &LoanOperation| {
+        let reversed =
+            if let LoanAction::Reverse { event_id } = event.act { posted.get(&event_id) } else { None };
+        let paid = reversed.map_or(event, |reversed| reversed);
+        let (LoanAction::Repay { account_id, amount, .. } | LoanAction::Prepay { account_id, amount }) =
+            paid.act
+        else {
+            return None;
+        };
+        let payer = shard_of_account(directory, account_id)?;
+        let lender = shard_of_account(directory, *borrowers.get(&paid.loan_id)?)?;
+        let (source, target) = if reversed.is_some() { (lender, payer) } else { (payer, lender) };
+        (source != target).then_some((
+            source,
+            target,
+            clearing_account(source, target, CNY_LEDGER)?,
+            amount.get(),
+        ))
+    };
+    let mut turnover = Turnover::new();
+    for (source, target, clearing, amount) in posted.values().copied().filter_map(payment) {
+        turnover.entry((source, clearing)).or_default().1 += amount;
+        turnover.entry((target, clearing)).or_default().0 += amount;
+    }
+    turnover
 }
 
 /// Collects the outcomes that one shard's ledger returned.
@@ -87,6 +132,42 @@ fn collect_outcomes(
             }
             Some(_) => {}
             None => trace.record_failure(&format!("shard {shard}: cannot decode a loan response")),
+        }
+    }
+}
+
+/// Collects the outcomes of the events that one shard decided as transactions.
+fn collect_decisions(trace: &RunTrace, applied: &[AppliedCommand], outcomes: &mut LoanOutcomesByEvent) {
+    let mut committed = BTreeSet::new();
+    for applied in
+        applied.iter().filter(|one| [kind::START_TRANSACTIONS, kind::TRANSACTION_STEPS].contains(&one.kind))
+    {
+        let views: Vec<View> = serde_json::from_slice(&applied.response).unwrap_or_default();
+        for ((step, transaction), view) in
+            decode_steps(&applied.body).unwrap_or_default().into_iter().zip(views)
+        {
+            let Some(loan) = transaction.loan.filter(|_| step == Step::Decide) else { continue };
+            let (timestamp, status) = match view.verdict {
+                // A repeated step reports its attempt's outcome again.
+                Verdict::Committed(own) if committed.insert(transaction.attempt) => {
+                    (own.first().map_or(0, |(_, timestamp)| *timestamp), Some(LoanStatus::Created))
+                }
+                Verdict::Rejected(rejection) => {
+                    (rejection.timestamp, LoanStatus::from_number(rejection.status))
+                }
+                Verdict::Committed(_)
+                | Verdict::Passed
+                | Verdict::Waits
+                | Verdict::OtherAmounts(_)
+                | Verdict::Legs(_)
+                | Verdict::Aborted => continue,
+            };
+            if loan.party.is_some() && status == Some(LoanStatus::Created) {
+                trace.record_coverage("loan event posted across shards");
+            }
+            let outcome =
+                status.map(|status| TimestampedStatus { timestamp: Timestamp::new(timestamp), status });
+            outcomes.entry(loan.operation.id).or_default().extend(outcome);
         }
     }
 }
