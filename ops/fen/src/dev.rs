@@ -23,6 +23,8 @@ const RESTART_DELAY: Duration = Duration::from_secs(2);
 /// Interval between checks of the node processes.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
+/// The number of shards of a new cluster.
+const DEFAULT_SHARD_COUNT: u32 = 3;
 /// A cluster with more nodes than this gets longer Raft timeouts, because its nodes wait for CPUs.
 const DEFAULT_RAFT_TIMEOUTS_NODES_MAX: u16 = 9;
 /// How long a new cluster may take to spread its replicas and leaders.
@@ -44,9 +46,9 @@ pub(crate) struct Arguments {
     /// How many nodes, up to 24.
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..=24))]
     nodes: u16,
-    /// How many shards a new cluster has. Their replicas and leaders are spread evenly over the nodes.
-    #[arg(long, default_value_t = 3)]
-    shards: u32,
+    /// How many shards a new cluster has. Their replicas and leaders are spread evenly over the nodes [default: 3].
+    #[arg(long)]
+    shards: Option<u32>,
     /// The first node's client port; further nodes follow. Ports between nodes begin 100 higher. With 0, a new
     /// cluster takes free ports.
     #[arg(long, default_value_t = 7001)]
@@ -66,12 +68,18 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         0 => LocalClusterLayout::on_free_ports(arguments.nodes)?.first_client_port,
         port => port,
     };
-    if arguments.memory { memory::run(port, arguments.shards, json) } else { run_processes(arguments, port) }
+    if arguments.memory {
+        memory::run(port, arguments.shards.unwrap_or(DEFAULT_SHARD_COUNT), json)
+    } else {
+        run_processes(arguments, port)
+    }
 }
 
 fn run_processes(arguments: &Arguments, port: u16) -> Result<Exit, Failure> {
     let &Arguments { nodes, plaintext: is_plaintext, .. } = arguments;
     let is_new = !arguments.data.join("node-1.toml").exists();
+    // An existing cluster must have at least this many.
+    let shards = arguments.shards.unwrap_or(if is_new { DEFAULT_SHARD_COUNT } else { 1 });
     let files = LocalClusterLayout {
         node_count: nodes,
         first_client_port: port,
@@ -87,10 +95,10 @@ fn run_processes(arguments: &Arguments, port: u16) -> Result<Exit, Failure> {
     }
     let mut cluster = LocalCluster::start(&current_program()?, &files)?;
     block_on(run_until_stop_signal(async {
-        cluster.bootstrap(arguments.shards).await?;
+        cluster.bootstrap(shards).await?;
         if is_new
-            && arguments.shards > 1
-            && !cluster.spread_replicas_and_leaders(arguments.shards, INITIAL_REBALANCE_TIMEOUT).await?
+            && shards > 1
+            && !cluster.spread_replicas_and_leaders(shards, INITIAL_REBALANCE_TIMEOUT).await?
         {
             eprintln!("fen: the shards are not yet spread evenly; see `fen cluster status`");
         }
