@@ -1,8 +1,7 @@
 //! The page of a payment with legs, which each of its transfers leads to, and its captures, void and refunds.
 
 use super::forms::{Done, FormFieldKind, FormInput, PageResult, run_form};
-use super::show::{self, format_timestamp, parse_path_id};
-use super::transfer::transfer_url;
+use super::show::{self, format_timestamp, parse_path_id, transfer_url};
 use crate::components::render_labelled_values;
 use crate::error::Error;
 use crate::i18n::{MessageCatalog, fill};

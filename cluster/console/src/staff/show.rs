@@ -218,6 +218,10 @@ pub(super) fn unavailable_section(error: &Error) -> Html {
     render_warning(&error.message)
 }
 
+pub(super) fn transfer_url(id: u128) -> String {
+    format!("/console/transfers/{}", format_id(id))
+}
+
 /// Renders a link to a transfer. Empty for the bank's internal transfers, whose ids mean nothing to users.
 pub(super) fn transfer_link(transfer: &Transfer) -> Html {
     let name = format_id(transfer.id.get());

@@ -6,7 +6,7 @@ use super::forms::{
 };
 use super::payment_forms::{render_payment_form, render_post_and_void_forms};
 use super::picker::pick_account;
-use super::show::{self, format_timestamp, parse_path_id};
+use super::show::{self, format_timestamp, parse_path_id, transfer_url};
 use super::{agreements, cash, customer_changes, details};
 use crate::components::render_toolbar;
 use crate::error::Error;
@@ -306,10 +306,6 @@ pub(super) async fn reverse_transfer(Path(raw_id): Path<String>, posted: PostedF
         Done::of(outcome, transfer_url(reversal), &message)
     })
     .await
-}
-
-pub(super) fn transfer_url(id: u128) -> String {
-    format!("/console/transfers/{}", format_id(id))
 }
 
 /// Runs an action on the transfer with this id.

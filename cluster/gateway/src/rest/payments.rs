@@ -21,7 +21,7 @@ pub(super) fn step_route(kind: StepKind) -> MethodRouter<Gateway> {
             let parse = |text: &str| {
                 let id =
                     fen_json::id(&Json::Text(payment.as_str().into()), &FieldPath::Root.field("payment_id"))?;
-                parse_step(kind, id.into(), &parse_body(text.as_bytes())?)
+                parse_step(kind, id.into(), &parse_body(text.as_bytes())?).map(Into::into)
             };
             execute_text(&gateway, &headers, &body, parse).await
         },

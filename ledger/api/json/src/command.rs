@@ -115,6 +115,12 @@ pub const OPERATION_NAMES: [&str; 24] = [
     "put_deposit_product",
 ];
 
+impl From<PaymentCommand> for ExecCommand {
+    fn from(command: PaymentCommand) -> Self {
+        Self::Payment(command, PaymentTexts::default())
+    }
+}
+
 impl ExecCommand {
     /// Returns the op of the command, which its reply repeats.
     pub fn operation_name(&self) -> &'static str {
@@ -175,10 +181,13 @@ pub fn parse_command(json: &Json) -> Result<ExecCommand, FieldError> {
         }
         "create_accounts" => create_accounts(&line.read::<CreateAccounts>()?.events.0)?,
         "create_transfers" => create_transfers(&line.read()?)?,
-        "create_payment" => line.read::<CreatePayment>()?.into_command()?,
-        "capture_payment" => read_step_line(StepKind::Capture, line)?,
-        "void_payment" => read_step_line(StepKind::Void, line)?,
-        "refund_payment" => read_step_line(StepKind::Refund, line)?,
+        "create_payment" => {
+            let (command, texts) = line.read::<CreatePayment>()?.into_command()?;
+            ExecCommand::Payment(command, texts)
+        }
+        "capture_payment" => read_step_line(StepKind::Capture, line)?.into(),
+        "void_payment" => read_step_line(StepKind::Void, line)?.into(),
+        "refund_payment" => read_step_line(StepKind::Refund, line)?.into(),
         "lookup_payments" => ExecCommand::LookupPayments(line.read::<LookupPayments>()?.ids.into_vec()),
         "set_limits" => ExecCommand::SetLimits(line.read::<SetLimits>()?.events.into_vec()),
         "post_pending_chains" => ExecCommand::PostPendingChains(

@@ -180,14 +180,6 @@ impl LoanResponse {
         })
     }
 
-    /// Formats the rate and annualised cost, as in `12 % a year; annualised cost 12.68 %`. Returns `None` if
-    /// the response has no rate.
-    pub fn format_pricing(&self) -> Option<String> {
-        let (rate, per) = (self.rate.as_ref()?, self.rate_per.as_ref()?);
-        let cost = self.annual_cost.as_ref().map(|cost| format!("; annualised cost {cost} %"));
-        Some(format!("{rate} % a {per}{}", cost.unwrap_or_default()))
-    }
-
     /// Returns the interest that was paid for future days, which an early settlement refunds.
     pub fn interest_paid_in_advance(&self) -> MinorUnits {
         let owed = self.owed_today.map_or(0, |owed| owed.total().0);

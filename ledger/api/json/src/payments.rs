@@ -1,6 +1,5 @@
 //! The JSON form of payments with legs, and the texts that are stored beside their transfers.
 
-use crate::command::ExecCommand;
 use crate::descriptions::{DESCRIPTION_BYTES_MAX, Description, read_descriptions};
 use crate::read::Object;
 use crate::reply::{JsonResponse, to_json};
@@ -129,7 +128,7 @@ impl CreatePayment {
             .collect())
     }
 
-    pub(crate) fn into_command(self) -> Result<ExecCommand, FieldError> {
+    pub(crate) fn into_command(self) -> Result<(PaymentCommand, PaymentTexts), FieldError> {
         let is_reserved = self.capture == Some(false);
         if self.timeout != 0 && !is_reserved {
             return Err(FieldError::new("timeout", "is only for a payment with `capture` false"));
@@ -153,12 +152,12 @@ impl CreatePayment {
         payment.code = self.code.map_or(payment.code, Code::new);
         payment.reserved_for = is_reserved.then_some(TimeoutSeconds::new(self.timeout));
         payment.reference = (!texts.details.is_empty()).then(|| reference_number(&details.reference));
-        Ok(ExecCommand::Payment(PaymentCommand::Create(payment), texts))
+        Ok((PaymentCommand::Create(payment), texts))
     }
 }
 
 /// Reads a line with a capture, a void or a refund.
-pub(crate) fn read_step_line(kind: StepKind, line: Object) -> Result<ExecCommand, FieldError> {
+pub(crate) fn read_step_line(kind: StepKind, line: Object) -> Result<PaymentCommand, FieldError> {
     read_step(kind, line.read_part::<PaymentId>()?.payment_id.into(), line)
 }
 
@@ -166,11 +165,15 @@ pub(crate) fn read_step_line(kind: StepKind, line: Object) -> Result<ExecCommand
 ///
 /// # Errors
 /// Returns the first invalid field.
-pub fn parse_step(kind: StepKind, payment_id: TransferId, request: &Json) -> Result<ExecCommand, FieldError> {
+pub fn parse_step(
+    kind: StepKind,
+    payment_id: TransferId,
+    request: &Json,
+) -> Result<PaymentCommand, FieldError> {
     read_step(kind, payment_id, Object::new(request)?)
 }
 
-fn read_step(kind: StepKind, payment_id: TransferId, line: Object) -> Result<ExecCommand, FieldError> {
+fn read_step(kind: StepKind, payment_id: TransferId, line: Object) -> Result<PaymentCommand, FieldError> {
     let part = match kind {
         StepKind::Void => {
             PartOfPayment { id: line.read::<VoidPayment>()?.id, amount: None, leg_amounts: None }
@@ -185,10 +188,7 @@ fn read_step(kind: StepKind, payment_id: TransferId, line: Object) -> Result<Exe
             return Err(FieldError::new("leg_amounts", "cannot be combined with an amount"));
         }
     };
-    Ok(ExecCommand::Payment(
-        NewStep::command(part.id.into(), payment_id, kind, portion),
-        PaymentTexts::default(),
-    ))
+    Ok(NewStep::command(part.id.into(), payment_id, kind, portion))
 }
 
 /// The texts that are stored together, as the description of a payment's first head.
