@@ -64,6 +64,16 @@ pub enum IdScheme {
     Random,
 }
 
+impl IdScheme {
+    /// Returns the name on the command line, which the benchmarks use in their own.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Time => "time",
+            Self::Random => "random",
+        }
+    }
+}
+
 /// The distribution from which a transfer's accounts are chosen.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, ValueEnum)]
 pub enum AccountDistribution {
