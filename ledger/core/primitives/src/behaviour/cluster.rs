@@ -125,6 +125,6 @@ rules! {
     keeps_gross_clearing_on_upgrade_day since V7;
     /// A role that is limited to some currencies cannot withdraw a consent, which belongs to none.
     reserves_consents_for_all_ledgers since V7;
-    /// A loan event debits or credits an account on another shard in a transaction, and no longer queues a refund.
+    /// A loan event debits or credits an account on another shard in a transaction, instead of queueing a refund.
     pays_loans_across_shards since V7;
 }
