@@ -318,7 +318,7 @@ impl ShardStarter {
             loops.push(customers::maintain_keys(context.clone()).boxed());
             loops.push(fen_node::restorable::run(context.clone()).boxed());
         }
-        loops.extend(context.log_archiver.clone().map(|archiver| archiver.run().boxed()));
+        loops.extend(context.log_archiver.clone().map(|archiver| archiver.run(context.clone()).boxed()));
         loops
     }
 
@@ -326,8 +326,7 @@ impl ShardStarter {
     fn build_archiver(&self, cluster: ClusterId) -> Option<LogArchiver> {
         let archive = self.config.archive.as_ref().zip(self.environment.log_archive_disk.clone());
         archive.map(|(archive, disk)| {
-            let (executor, data) = (self.environment.executor.clone(), self.config.data_dir.clone());
-            LogArchiver::new(archive, disk, executor, cluster.0, data, self.router.clone())
+            LogArchiver::new(archive, disk, self.environment.executor.clone(), cluster.0, self.router.clone())
         })
     }
 

@@ -18,6 +18,7 @@ use super::continuity::{self, ArchiveContinuity, ArchiveEnd};
 use super::interval;
 use super::merging::{completes_block, completes_bucket, merge_completed_block_or_bucket};
 use super::{ArchivePosition, LogArchiveCatalogue, group_dir, to_archive_entry, write_range_file};
+use crate::NodeContext;
 use crate::directory::{IDLE_ENTRY_TAG, idle_entry_batch};
 use crate::router::ShardRouter;
 use bytes::Bytes;
@@ -48,8 +49,6 @@ const FOLLOWER_ARCHIVE_DELAY_WINDOWS: u64 = 3;
 /// The number of windows after which a leader whose log starts too late skips the missing entries, because no
 /// other replica has them either.
 const ARCHIVE_GAP_TIMEOUT_WINDOWS: u64 = 10;
-/// No log is retained for the archive when less than `1 / MIN_FREE_DISK_DIVISOR` of the disk is free.
-const MIN_FREE_DISK_DIVISOR: u64 = 20;
 /// The interval between probes of the archive's storage after a probe has failed.
 const STORAGE_PROBE_INTERVAL: Duration = Duration::from_secs(10);
 /// How long rounds must fail before the archive counts as broken.
@@ -145,8 +144,6 @@ pub struct LogArchiver {
     executor: Executor,
     cluster: u128,
     router: ShardRouter,
-    /// The node's data directory, on the disk that holds its log.
-    data_dir: PathBuf,
     /// The archive directory, for display.
     archive_dir: PathBuf,
     /// The window length in nanoseconds.
@@ -161,12 +158,11 @@ impl LogArchiver {
         disk: Arc<dyn Disk>,
         executor: Executor,
         cluster: u128,
-        data_dir: PathBuf,
         router: ShardRouter,
     ) -> Self {
         let archive_interval_ns = config.interval_seconds.max(1).saturating_mul(NANOSECONDS_PER_SECOND);
         let (archive_dir, status_by_group) = (config.directory.clone(), Arc::default());
-        Self { disk, executor, cluster, router, data_dir, archive_dir, archive_interval_ns, status_by_group }
+        Self { disk, executor, cluster, router, archive_dir, archive_interval_ns, status_by_group }
     }
 
     /// Returns the archive status of each of this node's groups.
@@ -175,12 +171,12 @@ impl LogArchiver {
     }
 
     /// Runs until the node stops.
-    pub async fn run(self) {
+    pub async fn run(self, node: Arc<NodeContext>) {
         let mut states: BTreeMap<u32, GroupArchiveState> = BTreeMap::new();
         loop {
             tokio::time::sleep(ARCHIVE_ROUND_INTERVAL).await;
             let replicas = self.router.replicas();
-            if self.is_low_on_space().await {
+            if node.measured_disk_usage().is_some_and(|usage| usage.capacity().is_nearly_full()) {
                 // Payments take priority over the archive: let the next purge remove whatever the groups themselves
                 // do not need.
                 replicas.iter().for_each(mark_applied_entries_archived);
@@ -235,16 +231,6 @@ impl LogArchiver {
         let result = self.executor.run_blocking(probe).await?.map_err(ProbeError::from);
         state.last_storage_probe = Some((Instant::now(), result.clone()));
         result.map_err(ArchiverError::StorageProbe)
-    }
-
-    /// Returns whether the node's disk is too full to retain any log for the archive.
-    async fn is_low_on_space(&self) -> bool {
-        let data_dir = self.data_dir.clone();
-        let check = move || {
-            let stats = rustix::fs::statvfs(&data_dir);
-            stats.is_ok_and(|disk| disk.f_bavail.saturating_mul(MIN_FREE_DISK_DIVISOR) < disk.f_blocks)
-        };
-        self.executor.run_blocking(check).await.unwrap_or(false)
     }
 
     fn archive_windows_to_duration(&self, count: u64) -> Duration {
