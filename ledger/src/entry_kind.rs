@@ -6,7 +6,7 @@
 use crate::deposit_postings::{deposit_posting, receivable_posting};
 use crate::loan_postings::loan_posting;
 use fen_book::home::{Home, home};
-use fen_book::mark::{Mark, Role};
+use fen_book::mark::Mark;
 use fen_book::reversal::reversed_payment_id;
 use fen_book::transfer::{BACKDATED_ENTRY_CODE, BACKDATED_ENTRY_USER_DATA_MARKER, EXCHANGE_CODE};
 use fen_book::voucher::{REVALUATION_TRANSFER_CODE, YEAR_END_CLOSING_CODE, is_voucher};
@@ -55,7 +55,7 @@ impl EntryKind {
             .map(Self::Loan)
             .or_else(|| deposit_posting(transfer).map(Self::Automatic))
             .or_else(|| reversed_payment_id(transfer).map(|_| Self::Reversal))
-            .or_else(|| Mark::of(transfer).filter(|mark| mark.role == Role::Refund).map(|_| Self::Refund))
+            .or_else(|| Mark::of(transfer).filter(|mark| mark.role.is_refund()).map(|_| Self::Refund))
             .or_else(|| receivable_posting(transfer).map(Self::Receivable))
             .or_else(|| interbank_posting(transfer).map(Self::Interbank))
             .or_else(|| card_posting(transfer).map(Self::Card))

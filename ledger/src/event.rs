@@ -114,6 +114,10 @@ impl BusinessEvent {
             | Role::Release
             | Role::Remainder
             | Role::Details
+            | Role::Condition
+            | Role::Exchange
+            | Role::Proceeds
+            | Role::ReturnedProceeds
             | Role::CaptureHead
             | Role::VoidHead
             | Role::RefundHead => None,

@@ -27,14 +27,18 @@
 
 mod chain;
 mod embedded;
+mod exchange;
 mod history;
 
 pub use chain::divide;
+pub use fen_book::condition::Condition;
+pub use fen_book::exchange::{Quote, QuoteRequest, QuoteStatus};
 pub use fen_book::mark::payment_id_of;
 pub use history::{Payment, PaymentState, Step, StepKind, read_payment};
 
 use crate::search::Bounds;
 use crate::{InvalidRequest, TransferSearch};
+use fen_book::condition::is_violated;
 use fen_book::mark::{Mark, is_head, payments_account};
 use fen_book::{
     Account, AccountId, Amount, Code, CreateTransferStatus as Status, LedgerCode, TimeoutSeconds, Timestamp,
@@ -43,7 +47,7 @@ use fen_book::{
 use sha2::{Digest as _, Sha256};
 use std::task::{Context, Poll, Waker};
 
-/// The maximum number of legs of a payment.
+/// The maximum number of legs of a payment. An exchange counts as four, which is the most transfers that it has.
 pub const LEGS_MAX: usize = 50;
 /// The maximum number of captures and refunds of a payment. With [`LEGS_MAX`], it lets one lookup read all transfers.
 pub const STEPS_MAX: usize = 100;
@@ -57,12 +61,14 @@ pub struct Leg {
     pub credit_account_id: AccountId,
     /// The amount in minor units.
     pub amount: Amount,
+    /// For a payee with another currency: what today's [`Quote`] for the amount gives them.
+    pub received: Option<Amount>,
 }
 
 impl Leg {
     /// Creates a leg.
     pub const fn new(payer: AccountId, payee: AccountId, amount: Amount) -> Self {
-        Self { debit_account_id: payer, credit_account_id: payee, amount }
+        Self { debit_account_id: payer, credit_account_id: payee, amount, received: None }
     }
 }
 
@@ -81,12 +87,20 @@ pub struct NewPayment {
     pub reserved_for: Option<TimeoutSeconds>,
     /// A number by which a search of `user_data_128` finds the payment. See [`reference_number`].
     pub reference: Option<u128>,
+    /// What must be true of an account before the payment. A payment that is read has none.
+    pub condition: Condition,
 }
 
 impl NewPayment {
     /// Creates a payment that is posted at once, with the code 1.
-    pub const fn new(id: TransferId, legs: Vec<Leg>) -> Self {
-        Self { id, legs, ledger: None, code: Code::new(1), reserved_for: None, reference: None }
+    pub fn new(id: TransferId, legs: Vec<Leg>) -> Self {
+        let (code, condition) = (Code::new(1), Condition::default());
+        Self { id, legs, ledger: None, code, reserved_for: None, reference: None, condition }
+    }
+
+    /// Returns the account of the condition.
+    fn checked_account(&self) -> AccountId {
+        Some(self.condition.account_id).filter(|id| !id.is_zero()).unwrap_or(self.legs[0].debit_account_id)
     }
 }
 
@@ -170,6 +184,12 @@ fen_terms::named! {
         ExceedsRefundableAmount = 9, "exceeds_refundable_amount";
         /// The payment has [`STEPS_MAX`] captures and refunds.
         TooManySteps = 10, "too_many_steps";
+        /// A condition is about a customer's account that the payment pays or is paid from. In a reservation, it is the payer's.
+        ConditionOnOtherAccount = 11, "condition_on_other_account";
+        /// An exchange is paid at once, from a customer's account.
+        ExchangeNeedsImmediatePayment = 12, "exchange_needs_immediate_payment";
+        /// Today's quote gives the payee another amount than the leg states.
+        QuoteHasChanged = 13, "quote_has_changed";
     }
 }
 
@@ -178,6 +198,8 @@ fen_terms::named! {
 pub enum PaymentStatus {
     /// `created`, `exists`, or the rejection of one of the transfers.
     Transfer(Status),
+    /// The reason why an exchange cannot be quoted.
+    Quote(QuoteStatus),
     /// Any other rejection.
     Payment(PaymentRejection),
 }
@@ -187,6 +209,7 @@ impl PaymentStatus {
     pub const fn name(self) -> &'static str {
         match self {
             Self::Transfer(status) => status.name(),
+            Self::Quote(status) => status.name(),
             Self::Payment(rejection) => rejection.name(),
         }
     }
@@ -250,11 +273,17 @@ pub trait PaymentBooks: Sync {
         near: Option<AccountId>,
     ) -> impl Future<Output = Result<Vec<Option<Transfer>>, Self::Error>> + Send;
 
-    /// Looks up accounts, whose balances do not matter.
+    /// Looks up accounts. Those of the bank may lack the balances of some shards.
     fn lookup_parties(
         &self,
         ids: &[AccountId],
     ) -> impl Future<Output = Result<Vec<Option<Account>>, Self::Error>> + Send;
+
+    /// Returns the result of [`Book::quote_exchange`](fen_book::Book::quote_exchange).
+    fn quote(
+        &self,
+        request: QuoteRequest,
+    ) -> impl Future<Output = Result<Option<Result<Quote, QuoteStatus>>, Self::Error>> + Send;
 
     /// Opens a payments account, unless it exists.
     fn open_payments_account(&self, account: Account)
@@ -295,7 +324,13 @@ pub async fn execute<B: PaymentBooks + ?Sized>(
             outcomes = books.submit_chain(&chain).await?;
         }
         let outcome = PaymentOutcome::of_chain(&chain, &outcomes);
-        if outcome.status != PaymentStatus::Payment(PaymentRejection::ExistsWithDifferentRequest) {
+        // A repeat may have a condition that the first request lacked.
+        let may_exist = matches!(
+            outcome.status,
+            PaymentStatus::Payment(PaymentRejection::ExistsWithDifferentRequest)
+                | PaymentStatus::Transfer(Status::ConditionNotMet)
+        );
+        if !may_exist {
             return Ok(outcome);
         }
         if let PaymentCommand::Create(new) = command {
@@ -317,7 +352,8 @@ async fn repeated_outcome<B: PaymentBooks + ?Sized>(
 ) -> Result<Option<PaymentOutcome>, B::Error> {
     let found = read_payment(books, new.id).await?;
     let is_same = |found: &Payment| {
-        found.terms == NewPayment { ledger: new.ledger.or(found.terms.ledger), ..new.clone() }
+        let (ledger, condition) = (new.ledger.or(found.terms.ledger), found.terms.condition);
+        found.terms == NewPayment { ledger, condition, ..new.clone() }
     };
     Ok(found.filter(is_same).map(|found| PaymentOutcome::exists(found.timestamp)))
 }
@@ -344,9 +380,20 @@ pub async fn plan_preview<B: PaymentBooks + ?Sized>(
     {
         return Ok(Err(outcome));
     }
-    Ok(chain::plan(books, command)
-        .await?
-        .map(|chain| chain.into_iter().filter(|one| !is_head(one)).collect()))
+    let mut chain = match chain::plan(books, command).await? {
+        Ok(chain) => chain,
+        Err(outcome) => return Ok(Err(outcome)),
+    };
+    if let PaymentCommand::Create(new) = command
+        && new.condition != Condition::default()
+        && let Some(account) = books.lookup_parties(&[new.checked_account()]).await?.pop().flatten()
+        && chain.iter().any(|one| is_violated(one, &account))
+    {
+        let status = PaymentStatus::Transfer(Status::ConditionNotMet);
+        return Ok(Err(PaymentOutcome { timestamp: books.now(), status, leg: None }));
+    }
+    chain.retain(|one| !is_head(one));
+    Ok(Ok(chain))
 }
 
 /// Returns the [`NewPayment::reference`] that stands for a text: its hash, or zero if it is empty.

@@ -12,7 +12,9 @@ use fen_book::{
     TimestampedStatus, Transfer, TransferId,
 };
 use fen_connection::{add_account_line, add_account_status};
-use fen_ledger::payment::PaymentBooks;
+use fen_json::exchange::ExchangeQuoteResponse;
+use fen_json::report::{Report, TypedReportQuery as _, report_query::ExchangeQuote};
+use fen_ledger::payment::{PaymentBooks, Quote, QuoteRequest, QuoteStatus};
 use fen_ledger::{Body, Clock as _, NewAccount, SystemClock};
 use futures_util::future::BoxFuture;
 
@@ -39,6 +41,13 @@ impl PaymentBooks for Client {
 
     async fn lookup_parties(&self, ids: &[AccountId]) -> Result<Vec<Option<Account>>, ClientError> {
         self.lookup_accounts_per_shard(ids).await
+    }
+
+    async fn quote(&self, request: QuoteRequest) -> Result<Option<Result<Quote, QuoteStatus>>, ClientError> {
+        let report = Report::ExchangeQuote(request);
+        let results = report.parse_responses(&[self.execute(&report.to_request_line()).await?]).ok();
+        let results = results.and_then(ExchangeQuote::extract_results);
+        results.map(ExchangeQuoteResponse::to_quote).ok_or(ClientError::Garbled("the quote cannot be read"))
     }
 
     async fn open_payments_account(&self, account: Account) -> Result<(), ClientError> {

@@ -290,7 +290,7 @@ async fn month_with_currency_positions_is_closed_only_after_its_revaluation() {
     books.execute_line(r#"{"op":"create_accounts","events":[{"id":1003,"ledger":840,"code":1}]}"#).unwrap();
     let [payer, payee] = [1001, 1003].map(|id| books.account(AccountId::new(id)).unwrap().unwrap());
     let rates = ExchangeRates::parse(Currency::from_code("CNY").unwrap(), RATES.as_bytes()).unwrap();
-    let order = ExchangeOrder { id: TransferId::new(70), payer, payee, amount: 70_000, margin_ppm: 0 };
+    let order = ExchangeOrder { id: TransferId::new(70), payer, payee, amount: 70_000, margin_ppm: None };
     order.plan(&rates, day("2026-03-02")).unwrap().execute(books).unwrap();
     close_days("2026-03-31");
     let chart = include_str!("../../../ops/examples/gl/small-bank.toml");

@@ -18,9 +18,13 @@ use fen_book::{
     Account, AccountId, CreateTransferStatus, Timestamp, TimestampedStatus, Transfer, TransferId,
 };
 use fen_customers::{CustomerReply, CustomerRequest, description_keys};
+use fen_json::exchange::ExchangeQuoteResponse;
 use fen_json::payments::{PaymentPage, PaymentResponse, PaymentTexts};
 use fen_json::reply::format_response;
-use fen_ledger::payment::{self, PaymentBooks, PaymentCommand, payment_id_of};
+use fen_json::report::report_query::ExchangeQuote;
+use fen_ledger::payment::{
+    self, PaymentBooks, PaymentCommand, Quote, QuoteRequest, QuoteStatus, payment_id_of,
+};
 use fen_ledger::{Body, Period};
 use fen_shard::caller::Caller;
 use futures_util::future::{BoxFuture, try_join_all};
@@ -73,6 +77,11 @@ impl PaymentBooks for ClusterBooks<'_> {
         let found = Box::pin(self.gateway.fetch_accounts(wanted, &self.call)).await?;
         let decode = |id: &AccountId| found.get(&id.get()).map(records::decode_account).transpose();
         ids.iter().map(decode).collect::<Result<_, _>>().map_err(ServeError::malformed)
+    }
+
+    async fn quote(&self, request: QuoteRequest) -> Result<Option<Result<Quote, QuoteStatus>>, ServeError> {
+        let report = Box::pin(self.gateway.run_unfiltered_report(ExchangeQuote(request), &self.call));
+        as_cluster(report).await.map(ExchangeQuoteResponse::to_quote)
     }
 
     async fn open_payments_account(&self, account: Account) -> Result<(), ServeError> {

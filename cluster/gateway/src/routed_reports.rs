@@ -7,6 +7,7 @@ use fen_api::wire;
 use fen_base::error::ServeError;
 use fen_base::peer_request::local_responses::{take_or_decode, with_local_responses};
 use fen_base::peer_request::{self, ShardQuery};
+use fen_book::exchange::QuoteRequest;
 use fen_book::{AccountId, LoanNumber};
 use fen_json::report::{Report, ReportDocument, ReportDocuments, TypedReportQuery};
 use fen_node::router::gather::require_all_shard_results;
@@ -118,12 +119,13 @@ impl Gateway {
             }
             Report::AccountLoans(account)
             | Report::AccountTakingsLoans(account)
-            | Report::AccountSecurity(account) => {
+            | Report::AccountSecurity(account)
+            | Report::ExchangeQuote(QuoteRequest { account_id: account, .. }) => {
                 self.query_shards(self.home_shards(account.get())?, &report_to_shard_query(report), call)
                     .await?
             }
-            // Every shard has all products.
-            Report::DepositProducts(()) => {
+            // Every shard has all products and rates.
+            Report::DepositProducts(()) | Report::ExchangeRates(()) => {
                 self.query_reachable_shards(&report_to_shard_query(report), call).await?
             }
             Report::Deposits(_)

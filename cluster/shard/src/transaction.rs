@@ -16,7 +16,7 @@
 //!   own claims, so there is no deadlock.
 //! - A client gets its response after every side is posted, or after the rejected id is consumed on its payer's shard.
 //!
-//! **Limits.** A claim fixes amounts in advance, so the events that reserve, post, void, balance or close must all be on
+//! **Limits.** A claim fixes amounts in advance, so the events that reserve, post, void, balance, close or check a condition must all be on
 //! one shard, which then decides. See [`Transaction::new`].
 
 pub mod claims;
@@ -27,6 +27,7 @@ mod tests;
 
 use crate::cross_shard_transfer::steps::mark_cross_shard;
 use fen_book::clearing::{clearing_account, incoming_leg, outgoing_reservation};
+use fen_book::condition::is_condition;
 use fen_book::home::{Slot, SlotRoute, slot_route};
 use fen_book::loan::order::LoanOperation;
 use fen_book::transfer::EXCHANGE_CODE;
@@ -97,6 +98,7 @@ impl PlacedTransfer {
     /// Returns whether the event is an immediate transfer of a fixed amount.
     pub fn is_plain(&self) -> bool {
         self.transfer.flags.without(TransferFlags::LINKED) == TransferFlags::NONE
+            && !is_condition(&self.transfer)
     }
 
     /// Returns the event in the form in which its payer's shard admits and authorises any transfer.
@@ -138,7 +140,8 @@ impl PlacedTransfer {
         let flags = self.transfer.flags;
         let needs_both = flags.intersects(TransferFlags::PENDING.with(RESOLVING_FLAGS).with(CLOSING_FLAGS));
         let payer =
-            (needs_both || flags.contains(TransferFlags::BALANCING_DEBIT)).then_some(self.payer_shard);
+            (needs_both || flags.contains(TransferFlags::BALANCING_DEBIT) || is_condition(&self.transfer))
+                .then_some(self.payer_shard);
         let payee =
             (needs_both || flags.contains(TransferFlags::BALANCING_CREDIT)).then_some(self.payee_shard);
         payer.into_iter().chain(payee)

@@ -1,9 +1,11 @@
 //! Plans a command as one linked chain, or rejects it.
 
+use super::exchange;
 use super::history::{anchor_of, total};
 use super::{
     LEGS_MAX, Leg, NewPayment, NewStep, Payment, PaymentBooks, PaymentCommand, PaymentOutcome,
-    PaymentRejection as Rejection, PaymentStatus, Portion, STEPS_MAX, Step, StepKind, read_payment,
+    PaymentRejection as Rejection, PaymentStatus, Portion, Quote, QuoteRequest, STEPS_MAX, Step, StepKind,
+    read_payment, repeated_outcome,
 };
 use fen_book::home::home;
 use fen_book::mark::{Mark, Role, head_id, member_id, payments_account};
@@ -14,6 +16,7 @@ use fen_book::{
 };
 use num_bigint::BigUint;
 use std::cmp::Reverse;
+use std::collections::BTreeMap;
 
 /// A rejection, and the leg that has caused it.
 struct Rejected(PaymentStatus, Option<usize>);
@@ -53,7 +56,18 @@ pub(super) async fn plan<B: PaymentBooks + ?Sized>(
 ) -> Result<Result<Vec<Transfer>, PaymentOutcome>, B::Error> {
     let planned = match command {
         PaymentCommand::Create(new) => match check_legs(new) {
-            Ok(()) => plan_payment(new, &read_parties(books, new).await?),
+            Ok(()) => {
+                let parties = read_parties(books, new).await?;
+                let quotes = read_quotes(books, new, &parties).await?;
+                let planned = quotes.and_then(|quotes| plan_payment(new, &parties, &quotes));
+                // What was read may have changed since the first request.
+                if planned.is_err()
+                    && let Some(outcome) = repeated_outcome(books, new).await?
+                {
+                    return Ok(Err(outcome));
+                }
+                planned
+            }
             Err(rejected) => Err(rejected),
         },
         PaymentCommand::Step(new) => match read_payment(books, new.payment_id).await? {
@@ -69,7 +83,8 @@ pub(super) async fn plan<B: PaymentBooks + ?Sized>(
 }
 
 fn check_legs(new: &NewPayment) -> Result<(), Rejected> {
-    if !(1..=LEGS_MAX).contains(&new.legs.len()) {
+    let exchanges = || new.legs.iter().filter(|leg| leg.received.is_some());
+    if !(1..=LEGS_MAX).contains(&(new.legs.len() + 3 * exchanges().count())) {
         return Err(Rejection::LegCountOutOfRange.into());
     }
     let sum = new.legs.iter().try_fold(Amount::ZERO, |sum, leg| sum.checked_add(leg.amount));
@@ -83,16 +98,35 @@ fn check_legs(new: &NewPayment) -> Result<(), Rejected> {
     if new.reserved_for.is_some() && !has_one_payer {
         return Err(Rejection::ReservationNeedsOnePayer.into());
     }
+    if exchanges().any(|leg| new.reserved_for.is_some() || home(leg.debit_account_id).slot().is_none()) {
+        return Err(Rejection::ExchangeNeedsImmediatePayment.into());
+    }
+    // The account's shard decides the chain, and a reservation needs the payer's to do so.
+    let account = new.checked_account();
+    let is_party = |leg: &Leg| {
+        leg.debit_account_id == account || (leg.credit_account_id == account && new.reserved_for.is_none())
+    };
+    if new.condition.heads().next().is_some()
+        && !(home(account).slot().is_some() && new.legs.iter().any(is_party))
+    {
+        return Err(Rejection::ConditionOnOtherAccount.into());
+    }
     Ok(())
 }
 
-/// Reads the accounts that no transfer checks: the first payer's for the currency, and the payees' of a reservation.
+/// Reads the accounts that no transfer checks: the first payer's for the currency, and the payees' of a reservation or
+/// an exchange.
 async fn read_parties<B: PaymentBooks + ?Sized>(
     books: &B,
     new: &NewPayment,
 ) -> Result<Vec<Account>, B::Error> {
     let mut ids = Vec::from_iter(new.ledger.is_none().then_some(new.legs[0].debit_account_id));
-    ids.extend(new.legs.iter().filter(|_| new.reserved_for.is_some()).map(|leg| leg.credit_account_id));
+    ids.extend(
+        new.legs
+            .iter()
+            .filter(|leg| new.reserved_for.is_some() || leg.received.is_some())
+            .map(|leg| leg.credit_account_id),
+    );
     ids.retain(|id| !id.is_zero());
     if ids.is_empty() {
         return Ok(Vec::new());
@@ -100,7 +134,36 @@ async fn read_parties<B: PaymentBooks + ?Sized>(
     Ok(books.lookup_parties(&ids).await?.into_iter().flatten().collect())
 }
 
-fn plan_payment(new: &NewPayment, parties: &[Account]) -> Result<Vec<Transfer>, Rejected> {
+/// Returns today's quote for each leg that exchanges currencies, if it gives the payee what the leg states.
+async fn read_quotes<B: PaymentBooks + ?Sized>(
+    books: &B,
+    new: &NewPayment,
+    parties: &[Account],
+) -> Result<Result<BTreeMap<usize, Quote>, Rejected>, B::Error> {
+    let mut quotes = BTreeMap::new();
+    for (index, leg) in new.legs.iter().enumerate() {
+        let Some(received) = leg.received else { continue };
+        let reject = |status| Ok(Err(Rejected(status, Some(index))));
+        let Some(payee) = parties.iter().find(|account| account.id == leg.credit_account_id) else {
+            return reject(PaymentStatus::Transfer(Status::CreditAccountNotFound));
+        };
+        let request =
+            QuoteRequest { account_id: leg.debit_account_id, amount: leg.amount, to_ledger: payee.ledger };
+        match books.quote(request).await? {
+            Some(Ok(quote)) if quote.received == received => drop(quotes.insert(index, quote)),
+            Some(Ok(_)) => return reject(PaymentStatus::Payment(Rejection::QuoteHasChanged)),
+            Some(Err(status)) => return reject(PaymentStatus::Quote(status)),
+            None => return reject(PaymentStatus::Transfer(Status::DebitAccountNotFound)),
+        }
+    }
+    Ok(Ok(quotes))
+}
+
+fn plan_payment(
+    new: &NewPayment,
+    parties: &[Account],
+    quotes: &BTreeMap<usize, Quote>,
+) -> Result<Vec<Transfer>, Rejected> {
     let find = |id| parties.iter().find(|account| account.id == id);
     let reject = |status, leg| Rejected(PaymentStatus::Transfer(status), Some(leg));
     let ledger = new.ledger.or_else(|| Some(find(new.legs[0].debit_account_id)?.ledger));
@@ -108,6 +171,15 @@ fn plan_payment(new: &NewPayment, parties: &[Account]) -> Result<Vec<Transfer>, 
         NewPayment { ledger: Some(ledger.ok_or(reject(Status::DebitAccountNotFound, 0))?), ..new.clone() };
     let mut members = Vec::new();
     for (index, leg) in new.legs.iter().enumerate() {
+        if let Some(quote) = quotes.get(&index) {
+            if Some(quote.ledger) != terms.ledger {
+                return Err(reject(Status::TransferMustHaveTheSameLedgerAsAccounts, index));
+            }
+            members.extend(
+                exchange::postings(quote, leg).map(|(role, one)| (role, index, of_payment(&terms, one))),
+            );
+            continue;
+        }
         let Some(timeout) = new.reserved_for else {
             members.push((Role::Leg, index, transfer_of(&terms, *leg)));
             continue;
@@ -124,8 +196,12 @@ fn plan_payment(new: &NewPayment, parties: &[Account]) -> Result<Vec<Transfer>, 
         let reservation = to_payments_account(&terms, leg.debit_account_id, leg.amount).reserved_for(timeout);
         members.push((Role::Reservation, index, Transfer { user_data_128: payee.id.get(), ..reservation }));
     }
-    let head = new.reference.map(|reference| (Role::Details, 0, reference));
-    Ok(link(&terms, new.id, head, members))
+    let details = new.reference.map(|reference| head_of(&terms, (Role::Details, 0), reference));
+    let bounds = new.condition.heads().map(|(number, bound)| Transfer {
+        debit_account_id: new.checked_account(),
+        ..head_of(&terms, (Role::Condition, number.into()), bound)
+    });
+    Ok(link(new.id, details.into_iter().chain(bounds), members))
 }
 
 fn is_retry(new: &NewStep, step: &Step) -> bool {
@@ -162,17 +238,8 @@ fn plan_step(payment: &Payment, new: &NewStep, now: Timestamp) -> Result<Vec<Tra
     if new.kind != StepKind::Void && counted >= STEPS_MAX {
         return Err(Rejection::TooManySteps.into());
     }
-    let moved = |role, amounts: Vec<Amount>| {
-        let legs = terms.legs.iter().zip(amounts).enumerate().filter(|(_, (_, amount))| !amount.is_zero());
-        legs.map(move |(index, (leg, amount))| {
-            let Leg { debit_account_id: payer, credit_account_id: payee, .. } = *leg;
-            let leg = if role == Role::Refund {
-                Leg::new(payee, payer, amount)
-            } else {
-                Leg::new(payer, payee, amount)
-            };
-            (role, index, transfer_of(terms, leg))
-        })
+    let legs = |amounts: Vec<Amount>| {
+        terms.legs.iter().zip(amounts).enumerate().filter(|(_, (_, amount))| !amount.is_zero())
     };
     let releases = |role| {
         payment.reservations.iter().map(move |reservation| {
@@ -185,8 +252,9 @@ fn plan_step(payment: &Payment, new: &NewStep, now: Timestamp) -> Result<Vec<Tra
         StepKind::Void => (Role::VoidHead, releases(Role::Void).collect()),
         StepKind::Refund => {
             let amounts = take(&new.portion, &payment.refundable(), Rejection::ExceedsRefundableAmount)?;
+            let refunds = legs(amounts).flat_map(|(index, (_, amount))| refund_of(payment, index, amount));
             // A payee who has passed money on gets it back before returning it.
-            (Role::RefundHead, moved(Role::Refund, amounts).collect::<Vec<_>>().into_iter().rev().collect())
+            (Role::RefundHead, refunds.collect::<Vec<_>>().into_iter().rev().collect())
         }
         StepKind::Capture => {
             let left = payment.uncaptured();
@@ -195,13 +263,24 @@ fn plan_step(payment: &Payment, new: &NewStep, now: Timestamp) -> Result<Vec<Tra
             let remainder = to_payments_account(terms, terms.legs[0].debit_account_id, rest);
             let remainder = remainder.reserved_for(remaining_time(payment, now));
             let remainder = (!rest.is_zero()).then_some((Role::Remainder, 0, remainder));
-            (
-                Role::CaptureHead,
-                releases(Role::Release).chain(moved(Role::Capture, amounts)).chain(remainder).collect(),
-            )
+            let captures = legs(amounts).map(|(index, (leg, amount))| {
+                (Role::Capture, index, transfer_of(terms, Leg { amount, ..*leg }))
+            });
+            (Role::CaptureHead, releases(Role::Release).chain(captures).chain(remainder).collect())
         }
     };
-    Ok(link(terms, new.id, Some((role, payment.steps.len() + 1, new.id.get())), members))
+    Ok(link(new.id, [head_of(terms, (role, payment.steps.len() + 1), new.id.get())].into_iter(), members))
+}
+
+/// Returns the transfers that refund an amount of a leg, from the payer's to the payee's.
+fn refund_of(payment: &Payment, index: usize, amount: Amount) -> Vec<Member> {
+    let (terms, leg) = (&payment.terms, payment.terms.legs[index]);
+    if leg.received.is_none() {
+        let refund = Leg::new(leg.credit_account_id, leg.debit_account_id, amount);
+        return vec![(Role::Refund, index, transfer_of(terms, refund))];
+    }
+    let refunds = exchange::refund(payment, index, amount).into_iter();
+    refunds.map(|(role, refund)| (role, index, of_payment(terms, refund))).collect()
 }
 
 /// Returns the timeout that ends a remainder when the payment expires, rounded up to a second.
@@ -216,8 +295,11 @@ fn ledger_of(terms: &NewPayment) -> LedgerCode {
 }
 
 fn transfer_of(terms: &NewPayment, leg: Leg) -> Transfer {
-    let Leg { debit_account_id: payer, credit_account_id: payee, amount } = leg;
-    let transfer = Transfer::payment(TransferId::ZERO, payer, payee, amount, ledger_of(terms));
+    let Leg { debit_account_id: payer, credit_account_id: payee, amount, .. } = leg;
+    of_payment(terms, Transfer::payment(TransferId::ZERO, payer, payee, amount, ledger_of(terms)))
+}
+
+fn of_payment(terms: &NewPayment, transfer: Transfer) -> Transfer {
     Transfer { code: terms.code, user_data_128: terms.id.get(), ..transfer }
 }
 
@@ -225,24 +307,21 @@ fn to_payments_account(terms: &NewPayment, payer: AccountId, amount: Amount) -> 
     transfer_of(terms, Leg::new(payer, payments_account(ledger_of(terms)).id, amount))
 }
 
-/// Gives a step's transfers their ids and marks, and links them. `head` has the role, the step's number and `user_data_128`.
-fn link(
-    terms: &NewPayment,
-    step: TransferId,
-    head: Option<(Role, usize, u128)>,
-    members: Vec<Member>,
-) -> Vec<Transfer> {
-    let byte = |number: usize| u8::try_from(number).expect("the numbers of legs and steps are limited");
+fn byte(number: usize) -> u8 {
+    u8::try_from(number).expect("the numbers of legs and steps are limited")
+}
+
+/// Returns the payment's head with this role and number.
+fn head_of(terms: &NewPayment, (role, number): (Role, usize), user_data_128: u128) -> Transfer {
+    let anchor = anchor_of(terms.legs[0].debit_account_id, terms.legs[0].credit_account_id);
+    let (id, head) = (head_id(terms.id, byte(number)), to_payments_account(terms, anchor, Amount::ZERO));
+    Mark { role, index: byte(number), leg: 0, member_count: 0 }.put_on(Transfer { id, user_data_128, ..head })
+}
+
+/// Gives a step's members their ids and marks, and links them to its heads.
+fn link(step: TransferId, heads: impl Iterator<Item = Transfer>, members: Vec<Member>) -> Vec<Transfer> {
     let member_count = byte(members.len());
-    let head = head.map(|(role, number, user_data_128)| {
-        let anchor = anchor_of(terms.legs[0].debit_account_id, terms.legs[0].credit_account_id);
-        let (id, head) = (head_id(terms.id, byte(number)), to_payments_account(terms, anchor, Amount::ZERO));
-        Mark { role, index: byte(number), leg: 0, member_count }.put_on(Transfer {
-            id,
-            user_data_128,
-            ..head
-        })
-    });
+    let heads = heads.filter_map(|head| Some(Mark { member_count, ..Mark::of(&head)? }.put_on(head)));
     // The step's own id goes to the first transfer that pays, so that a lookup of that id shows money moving.
     let first_paying = members.iter().position(|(role, ..)| *role != Role::Release).unwrap_or(0);
     let count = members.len();
@@ -251,7 +330,7 @@ fn link(
         Mark { role, index, leg: byte(leg), member_count }
             .put_on(Transfer { id: member_id(step, index), ..member })
     });
-    let mut chain: Vec<Transfer> = head.into_iter().chain(members).map(Transfer::linked).collect();
+    let mut chain: Vec<Transfer> = heads.chain(members).map(Transfer::linked).collect();
     if let Some(last) = chain.last_mut() {
         last.flags = last.flags.without(TransferFlags::LINKED);
     }

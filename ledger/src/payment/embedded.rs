@@ -1,6 +1,7 @@
 //! Runs the life cycle of payments on an embedded ledger.
 
-use super::PaymentBooks;
+use super::{PaymentBooks, Quote, QuoteRequest, QuoteStatus};
+use crate::past::HistorySource as _;
 use crate::{AsyncLedger, InvalidRequest, Ledger, LedgerError, LedgerResult};
 use fen_book::{
     Account, AccountId, CreateTransferStatus, Timestamp, TimestampedStatus, Transfer, TransferId,
@@ -25,6 +26,10 @@ impl PaymentBooks for Ledger {
 
     async fn lookup_parties(&self, ids: &[AccountId]) -> LedgerResult<Vec<Option<Account>>> {
         self.lookup_accounts(ids)
+    }
+
+    async fn quote(&self, request: QuoteRequest) -> LedgerResult<Option<Result<Quote, QuoteStatus>>> {
+        self.look(move |book| book.quote_exchange(&request))
     }
 
     async fn open_payments_account(&self, account: Account) -> LedgerResult<()> {
@@ -59,6 +64,10 @@ impl PaymentBooks for AsyncLedger {
     async fn lookup_parties(&self, ids: &[AccountId]) -> LedgerResult<Vec<Option<Account>>> {
         let ids = ids.to_vec();
         self.spawn_query(move |ledger| ledger.lookup_accounts(&ids)).await
+    }
+
+    async fn quote(&self, request: QuoteRequest) -> LedgerResult<Option<Result<Quote, QuoteStatus>>> {
+        self.spawn_query(move |ledger| ledger.look(move |book| book.quote_exchange(&request))).await
     }
 
     async fn open_payments_account(&self, account: Account) -> LedgerResult<()> {

@@ -77,6 +77,8 @@ pub struct Payment {
     pub steps: Vec<Step>,
     /// The reservations that no step has ended. They may have expired.
     pub(super) reservations: Vec<Transfer>,
+    /// The transfers of the legs that exchange currencies, with their marks.
+    exchanges: Vec<(Mark, Transfer)>,
 }
 
 /// Returns a sum of parts of a payment's legs, whose total fits.
@@ -125,6 +127,17 @@ impl Payment {
         )
     }
 
+    /// Returns the transfers of a leg that exchanges currencies, each with its role, or none for another leg.
+    pub(super) fn exchange_of(&self, leg: usize) -> impl Iterator<Item = (Role, &Transfer)> {
+        let of_leg = self.exchanges.iter().filter(move |(mark, _)| usize::from(mark.leg) == leg);
+        of_leg.map(|(mark, transfer)| (mark.role, transfer))
+    }
+
+    /// Returns the transfer that has paid the payee of a leg that exchanges currencies.
+    pub fn proceeds_of(&self, leg: usize) -> Option<&Transfer> {
+        self.exchange_of(leg).find_map(|(role, transfer)| (role == Role::Proceeds).then_some(transfer))
+    }
+
     pub(super) fn uncaptured(&self) -> Vec<Amount> {
         self.terms
             .legs
@@ -142,25 +155,43 @@ impl Payment {
     fn new(members: &[Transfer], details: Option<&Transfer>) -> Self {
         let first = &members[0];
         let is_reserved = Mark::of(first).is_some_and(|mark| mark.role == Role::Reservation);
-        let payee = |one: &Transfer| {
-            if is_reserved { AccountId::new(one.user_data_128) } else { one.credit_account_id }
+        let marked: Vec<(Mark, Transfer)> =
+            members.iter().filter_map(|one| Some((Mark::of(one)?, *one))).collect();
+        let proceeds =
+            |leg: u8| marked.iter().find(|(mark, _)| (mark.role, mark.leg) == (Role::Proceeds, leg));
+        let to_leg = |(mark, one): &(Mark, Transfer)| {
+            let paid = proceeds(mark.leg).map(|(_, paid)| paid);
+            let payee = if is_reserved {
+                AccountId::new(one.user_data_128)
+            } else {
+                paid.unwrap_or(one).credit_account_id
+            };
+            Leg {
+                received: paid.map(|paid| paid.amount),
+                ..Leg::new(one.debit_account_id, payee, one.amount)
+            }
         };
+        let legs = marked.iter().filter(|(mark, _)| matches!(mark.role, Role::Leg | Role::Reservation));
         let terms = NewPayment {
-            id: first.id,
-            legs: members.iter().map(|one| Leg::new(one.debit_account_id, payee(one), one.amount)).collect(),
             ledger: Some(first.ledger),
             code: first.code,
             reserved_for: is_reserved.then_some(first.timeout),
             reference: details.map(|head| head.user_data_128),
+            ..NewPayment::new(first.id, legs.map(to_leg).collect())
         };
         Self {
-            terms,
             timestamp: details.unwrap_or(first).timestamp,
             state: PaymentState::Pending,
-            captured: members.iter().map(|one| if is_reserved { Amount::ZERO } else { one.amount }).collect(),
-            refunded: vec![Amount::ZERO; members.len()],
+            captured: terms
+                .legs
+                .iter()
+                .map(|leg| if is_reserved { Amount::ZERO } else { leg.amount })
+                .collect(),
+            refunded: vec![Amount::ZERO; terms.legs.len()],
             steps: Vec::new(),
             reservations: if is_reserved { members.to_vec() } else { Vec::new() },
+            exchanges: marked.iter().filter(|(mark, _)| proceeds(mark.leg).is_some()).copied().collect(),
+            terms,
         }
     }
 
@@ -224,7 +255,11 @@ fn step_of(head: &Transfer) -> Option<(StepKind, Mark)> {
         | Role::Capture
         | Role::Remainder
         | Role::Void
-        | Role::Refund => None,
+        | Role::Refund
+        | Role::Condition
+        | Role::Exchange
+        | Role::Proceeds
+        | Role::ReturnedProceeds => None,
     }
 }
 

@@ -10,6 +10,7 @@ mod day;
 mod exchange;
 mod funder;
 mod period;
+mod rates;
 mod reconcile;
 mod statements;
 mod voucher;
@@ -21,6 +22,7 @@ use crate::i18n;
 use clap::{Args, Subcommand};
 use fen_accounting::rates::ExchangeRates;
 use fen_accounting::{AccountKind, AccountingError, Chart, DebitsAndCredits, PostingSide};
+use fen_connection::Connection;
 use fen_ledger::Total;
 use fen_tabular::{EncodingError, TextEncoding, TextReader};
 use std::path::{Path, PathBuf};
@@ -53,6 +55,7 @@ enum GeneralLedgerCommand {
     Vouchers(voucher::ListVouchersArguments),
     Funder(funder::Arguments),
     Reopen(period::ReopenPeriodArguments),
+    Rates(rates::Arguments),
     Positions(exchange::PositionsArguments),
     Revalue(exchange::RevalueArguments),
     Exchange(exchange::CurrencyExchangeArguments),
@@ -91,6 +94,20 @@ impl ChartArguments {
         path: Option<&Path>,
     ) -> Result<Option<ExchangeRates>, Failure> {
         path.map(|path| self.read_rates(chart, path)).transpose()
+    }
+
+    /// Returns the rates in a file, or else those in the ledger.
+    fn require_rates(
+        &self,
+        chart: &Chart,
+        path: Option<&Path>,
+        books: &dyn Connection,
+    ) -> Result<ExchangeRates, Failure> {
+        match path {
+            Some(path) => self.read_rates(chart, path),
+            None => ExchangeRates::from_ledger(books, chart.currency)?
+                .ok_or_else(|| Failure::rejected(translate!("cli-gl-no-rates"))),
+        }
     }
 
     /// Returns the chart and ledger arguments, for commands printed for copy and paste.
@@ -186,6 +203,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         GeneralLedgerCommand::Vouchers(arguments) => voucher::list_vouchers(arguments, json),
         GeneralLedgerCommand::Funder(arguments) => funder::run(arguments, json),
         GeneralLedgerCommand::Reopen(arguments) => period::reopen_period(arguments, json),
+        GeneralLedgerCommand::Rates(arguments) => rates::run(arguments, json),
         GeneralLedgerCommand::Positions(arguments) => exchange::show_currency_positions(arguments, json),
         GeneralLedgerCommand::Revalue(arguments) => exchange::revalue_positions(arguments, json),
         GeneralLedgerCommand::Exchange(arguments) => exchange::run_currency_exchange(arguments, json),

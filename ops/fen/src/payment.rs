@@ -9,16 +9,16 @@ use crate::exit::{Exit, Failure, print_result};
 use crate::ids::parse_id_or_iban;
 use crate::order::{
     accept_with_id, format_money, new_id_for, parse_amount, print_outcome_with_details,
-    require_account_ledger,
+    require_account_ledger, require_success,
 };
 use crate::print::{Table, format_id, labelled_texts};
 use clap::{Args, Subcommand};
-use fen_book::{Amount, TransferId};
-use fen_connection::{Connection, ConnectionError};
+use fen_book::{AccountId, Amount, TransferId};
+use fen_connection::{Connection, ConnectionError, report_query};
 use fen_customers::CustomerStore;
 use fen_json::command::{ExecCommand, parse_command};
 use fen_json::payments::PaymentResponse;
-use fen_ledger::payment::{NewStep, Portion, StepKind};
+use fen_ledger::payment::{NewStep, Portion, QuoteRequest, StepKind};
 use fen_workflows::files::to_single_line;
 use fen_workflows::language::localize_term;
 use fen_workflows::order::CommandOutcome;
@@ -55,6 +55,10 @@ enum Command {
     #[command(after_help = "Example:
   fen payment refund 500 --legs 9.00,0 --data ./books")]
     Refund(PartArguments),
+    /// Show what an amount buys of the payee's currency today
+    #[command(after_help = "Example:
+  fen payment quote 1001 1002 710.54 --data ./books")]
+    Quote(QuoteArguments),
     /// Show a payment, or those with a reference
     #[command(after_help = "Example:
   fen payment show --reference order-17 --data ./books")]
@@ -73,8 +77,9 @@ enum Command {
 #[derive(Args, Debug)]
 struct CreateArguments {
     /// A payer, a payee, and an amount or a share, such as 1001:1002:27.00 or 1001:9:10%. Repeat it for each leg.
+    /// An exchange ends with the quoted amount in the payee's currency: 1001:1002:710.54:99.00.
     #[arg(long, value_name = "FROM:TO:AMOUNT", required = true, value_parser = parse_leg)]
-    leg: Vec<(u128, u128, String)>,
+    leg: Vec<LegArgument>,
     /// The total, which the shares divide after the other legs.
     #[arg(long, value_name = "AMOUNT")]
     amount: Option<String>,
@@ -93,9 +98,35 @@ struct CreateArguments {
     /// Your own data. Repeat it for each name.
     #[arg(long, value_name = "NAME=TEXT", value_parser = parse_metadata)]
     metadata: Vec<(String, String)>,
+    /// Pay only if the first payer's account, or `account_id`, has this `version`, `balance_min`, `balance_max`,
+    /// `available_min` or `available_max`, as in available_min=50.00. Repeat it for each name.
+    #[arg(long, value_name = "NAME=VALUE", value_parser = parse_metadata)]
+    condition: Vec<(String, String)>,
     /// An id, which makes the command safe to repeat [default: a new one, which is printed].
     #[arg(long, value_name = "ID", value_parser = parse_id_or_iban)]
     id: Option<u128>,
+    #[command(flatten)]
+    books: LedgerArguments,
+}
+
+#[derive(Clone, Debug)]
+struct LegArgument {
+    payer: u128,
+    payee: u128,
+    amount: String,
+    received: Option<String>,
+}
+
+#[derive(Args, Debug)]
+struct QuoteArguments {
+    /// The account that pays.
+    #[arg(value_name = "FROM", value_parser = parse_id_or_iban)]
+    from: u128,
+    /// The account that is paid, in the other currency.
+    #[arg(value_name = "TO", value_parser = parse_id_or_iban)]
+    to: u128,
+    /// The amount in the paying account's currency, such as 250.00.
+    amount: String,
     #[command(flatten)]
     books: LedgerArguments,
 }
@@ -124,11 +155,12 @@ struct PartArguments {
     legs: Vec<String>,
 }
 
-fn parse_leg(text: &str) -> Result<(u128, u128, String), ArgumentError> {
-    let [from, to, amount] = text.split(':').collect::<Vec<_>>()[..] else {
+fn parse_leg(text: &str) -> Result<LegArgument, ArgumentError> {
+    let [from, to, amount, ref received @ ..] = text.splitn(4, ':').collect::<Vec<_>>()[..] else {
         return Err(ArgumentError::PaymentLeg);
     };
-    Ok((parse_id_or_iban(from)?, parse_id_or_iban(to)?, amount.to_owned()))
+    let (amount, received) = (amount.to_owned(), received.first().map(ToString::to_string));
+    Ok(LegArgument { payer: parse_id_or_iban(from)?, payee: parse_id_or_iban(to)?, amount, received })
 }
 
 fn parse_metadata(text: &str) -> Result<(String, String), ArgumentError> {
@@ -143,6 +175,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         Command::Capture(part) => take_step(StepKind::Capture, &part.step, Some(part), json),
         Command::Void(step) => take_step(StepKind::Void, step, None, json),
         Command::Refund(part) => take_step(StepKind::Refund, &part.step, Some(part), json),
+        Command::Quote(arguments) => quote(arguments, json),
         Command::Show { payment, reference, books } => {
             let connection = books.open()?;
             let ids = match reference {
@@ -161,11 +194,35 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     }
 }
 
+fn quote(arguments: &QuoteArguments, json: bool) -> Result<Exit, Failure> {
+    let connection = arguments.books.open()?;
+    let [from, to] = [arguments.from, arguments.to].map(|id| require_account_ledger(connection.as_ref(), id));
+    let (amount, to_ledger) = (Amount::new(parse_amount(&arguments.amount, from?)?), to?.into());
+    let request = QuoteRequest { account_id: AccountId::new(arguments.from), amount, to_ledger };
+    let quote = connection.run_report(report_query::ExchangeQuote(request))?.pop().flatten();
+    let quote = quote.ok_or_else(|| Failure::rejected(translate!("status-debit_account_not_found")))?;
+    require_success(CommandOutcome { status: quote.status.clone(), result: json!(quote) })?;
+    let margin =
+        translate_line!("cli-gl-bank-margin", margin = format_money(quote.base_ledger, quote.margin.0));
+    let (paid, received) =
+        (format_money(quote.ledger, quote.amount.0), format_money(quote.to_ledger, quote.received.0));
+    print_result(json, &json!(quote), &translate!("cli-gl-would-be-exchanged-for", paid, received, margin))
+}
+
+/// Returns a field of `--condition` in the form of JSON.
+fn condition_value(name: &str, text: &str, ledger: u32) -> Result<Value, Failure> {
+    if ["account_id", "version"].contains(&name) {
+        return Ok(json!(text));
+    }
+    let (sign, amount) = text.strip_prefix('-').map_or(("", text), |amount| ("-", amount));
+    Ok(json!(format!("{sign}{}", parse_amount(amount, ledger)?)))
+}
+
 fn create(arguments: &CreateArguments, json: bool) -> Result<Exit, Failure> {
     let CreateArguments { leg: legs, books, .. } = arguments;
     let connection = books.open()?;
-    let ledger = require_account_ledger(connection.as_ref(), legs[0].0)?;
-    let id = arguments.id.unwrap_or_else(|| new_id_for(&[legs[0].0, legs[0].1]));
+    let ledger = require_account_ledger(connection.as_ref(), legs[0].payer)?;
+    let id = arguments.id.unwrap_or_else(|| new_id_for(&[legs[0].payer, legs[0].payee]));
     let minor_units = |text: &str| parse_amount(text, ledger).map(|amount| json!(amount.to_string()));
     let mut line = json!({
         "op": "create_payment", "id": id.to_string(), "ledger": ledger, "legs": [], "capture": !arguments.reserve,
@@ -174,16 +231,25 @@ fn create(arguments: &CreateArguments, json: bool) -> Result<Exit, Failure> {
         "description": arguments.description.as_deref().unwrap_or_default(),
         "metadata": arguments.metadata.iter().cloned().collect::<std::collections::BTreeMap<_, _>>(),
     });
-    let to_json = |(from, to, amount): &(u128, u128, String)| {
+    let to_json = |LegArgument { payer, payee, amount, received }: &LegArgument| {
         let (field, value) = match amount.strip_suffix('%') {
             Some(share) => ("share", json!(share)),
             None => ("amount", minor_units(amount)?),
         };
-        Ok(json!({"debit_account_id": from.to_string(), "credit_account_id": to.to_string(), field: value}))
+        let mut leg = json!({"debit_account_id": payer.to_string(), "credit_account_id": payee.to_string(), field: value});
+        if let Some(received) = received {
+            leg["received"] = json!(
+                parse_amount(received, require_account_ledger(connection.as_ref(), *payee)?)?.to_string()
+            );
+        }
+        Ok(leg)
     };
     line["legs"] = legs.iter().map(to_json).collect::<Result<Value, Failure>>()?;
     if let Some(total) = &arguments.amount {
         line["amount"] = minor_units(total)?;
+    }
+    for (name, text) in &arguments.condition {
+        line["condition"][name] = condition_value(name, text, ledger)?;
     }
     let line = line.to_string();
     let parsed = parse_command(&fen_json::parse(&line).expect("the line is JSON"));
@@ -272,7 +338,13 @@ fn render(payment: &PaymentResponse) -> String {
         .text(text!("cli-payment-to"), |leg| format_id(leg.credit_account_id.0))
         .number(text!("cli-payment-amount"), |leg| money(leg.amount.0))
         .number(text!("cli-payment-paid"), |leg| money(leg.captured.0))
-        .number(text!("cli-payment-refunded"), |leg| money(leg.refunded.0));
+        .number(text!("cli-payment-refunded"), |leg| money(leg.refunded.0))
+        .number(text!("cli-payment-received"), |leg| {
+            leg.received_ledger
+                .zip(leg.received)
+                .map_or_default(|(ledger, amount)| format_money(ledger, amount.0))
+        })
+        .only_if(payment.legs.iter().any(|leg| leg.received.is_some()));
     let captures = payment.captures.iter().map(|part| (text!("cli-payment-capture"), part));
     let parts = captures.chain(payment.refunds.iter().map(|part| (text!("cli-payment-refund"), part)));
     let parts =

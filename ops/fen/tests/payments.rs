@@ -1,5 +1,7 @@
 //! Payments with legs: against a model on one book and on several shards, under races and faults, and through each interface.
 
+mod conditions;
+mod exchange;
 mod model;
 
 use crate::fen::{Session, stderr_text, stdout_text};

@@ -293,6 +293,10 @@ fn run_payments(api: &Api<'_>) {
     assert_eq!([&found["captured"], &found["refunded"], &found["reference"]], ["60", "10", "order-17"]);
     assert_eq!(api.get("teller", "findPayments", "?reference=order-17")["payments"], json!([found]));
     assert_eq!(api.error_code("officer-1", "lookupPayment", "30", &Value::Null), "permission_denied");
+
+    assert!(api.get("teller", "getExchangeRates", "").to_string().contains("7.1054"));
+    let request = format!("?account_id={}&amount=100&to_ledger=840", payer.as_str().unwrap());
+    assert_eq!(api.get("teller", "quoteExchange", &request)["status"], "exchange_rate_is_stale");
 }
 
 fn run_vouchers(api: &Api<'_>) {

@@ -11,6 +11,7 @@ pub(super) fn path(operation: WriteOperation) -> String {
         (OperationArea::Restrictions, "restrictions"),
         (OperationArea::Microfinance, "microfinance"),
         (OperationArea::Periods, "periods"),
+        (OperationArea::Exchange, "exchange"),
         (OperationArea::Collections, "collections"),
         (OperationArea::CreditDecisions, "decisions"),
         (OperationArea::Receivables, "receivables"),

@@ -13,6 +13,7 @@ use bytes::Bytes;
 use fen_base::error::ServeError;
 use fen_base::peer_request::CommandOutcome;
 use fen_book::clearing::is_clearing;
+use fen_book::condition::is_condition;
 use fen_book::id_homes::is_id_marker;
 use fen_book::loan::command::LoanCommand;
 use fen_book::loan::order::LoanAction;
@@ -391,11 +392,12 @@ impl ShardLedger {
         })
     }
 
-    /// Returns whether an event balances or closes an account whose balance a claim may still change.
+    /// Returns whether an event balances, closes or checks an account whose balance a claim may still change.
     fn needs_exact_balance(&self, event: &Transfer) -> bool {
         let debit_flags = TransferFlags::BALANCING_DEBIT.with(TransferFlags::CLOSING_DEBIT);
         let credit_flags = TransferFlags::BALANCING_CREDIT.with(TransferFlags::CLOSING_CREDIT);
-        (event.flags.intersects(debit_flags) && self.claims.concerns(event.debit_account_id))
+        ((event.flags.intersects(debit_flags) || is_condition(event))
+            && self.claims.concerns(event.debit_account_id))
             || (event.flags.intersects(credit_flags) && self.claims.concerns(event.credit_account_id))
     }
 

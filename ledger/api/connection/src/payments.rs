@@ -4,7 +4,9 @@ use crate::{Connection, ConnectionError};
 use fen_book::{
     Account, AccountId, CreateTransferStatus, Timestamp, TimestampedStatus, Transfer, TransferId,
 };
-use fen_ledger::payment::PaymentBooks;
+use fen_json::exchange::ExchangeQuoteResponse;
+use fen_json::report::report_query::ExchangeQuote;
+use fen_ledger::payment::{PaymentBooks, Quote, QuoteRequest, QuoteStatus};
 
 impl PaymentBooks for dyn Connection + '_ {
     type Error = ConnectionError;
@@ -23,6 +25,13 @@ impl PaymentBooks for dyn Connection + '_ {
 
     async fn lookup_parties(&self, ids: &[AccountId]) -> Result<Vec<Option<Account>>, ConnectionError> {
         self.accounts_per_shard(ids)
+    }
+
+    async fn quote(
+        &self,
+        request: QuoteRequest,
+    ) -> Result<Option<Result<Quote, QuoteStatus>>, ConnectionError> {
+        self.run_report(ExchangeQuote(request)).map(ExchangeQuoteResponse::to_quote)
     }
 
     async fn open_payments_account(&self, account: Account) -> Result<(), ConnectionError> {

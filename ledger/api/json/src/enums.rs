@@ -23,7 +23,7 @@ use fen_deposits::{
     Backdated, BalanceRule, Booked, ChangeRule, ChargedOverdraft, Compounding, DepositDayCount, EarlyWay,
     MaturedOn, MinimumBy, PostingEvery, RoundedEach, TierRule,
 };
-use fen_ledger::payment::{PaymentRejection, PaymentState};
+use fen_ledger::payment::{PaymentRejection, PaymentState, QuoteStatus};
 use fen_ledger::{BusinessEventKind, EntryKind};
 use fen_terms::{
     Accrual, Amortisation, DayCount, FlatBase, InterestMethod, LaterDraws, PeriodUnit, RoundingMode, Weekday,
@@ -165,7 +165,10 @@ pub fn status_enumerations() -> Vec<EnumNameAndValues> {
     let transfers = CreateTransferStatus::ALL.iter().map(|status| status.name());
     statuses.push((
         "PaymentStatus",
-        transfers.chain(PaymentRejection::ALL.iter().map(|one| one.name())).collect(),
+        transfers
+            .chain(PaymentRejection::ALL.iter().map(|one| one.name()))
+            .chain(QuoteStatus::ALL[1..].iter().map(|one| one.name()))
+            .collect(),
     ));
     statuses
 }
@@ -183,7 +186,7 @@ fn distinct_status_names(name_of: fn(u16) -> Option<&'static str>) -> Vec<&'stat
 
 /// Returns the enumerations that only responses have, other than statuses.
 pub fn response_enumerations() -> Vec<EnumNameAndValues> {
-    let mut choices = enumerations!["BusinessEventKind" BusinessEventKind, "PaymentFileState" BatchState, "PaymentState" PaymentState,];
+    let mut choices = enumerations!["BusinessEventKind" BusinessEventKind, "PaymentFileState" BatchState, "PaymentState" PaymentState, "QuoteStatus" QuoteStatus,];
     let loan_states = [
         LoanState::Approved,
         LoanState::Cancelled,

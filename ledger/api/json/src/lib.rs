@@ -28,6 +28,7 @@ pub mod descriptions;
 pub mod effects;
 pub mod enums;
 mod exact_numbers;
+pub mod exchange;
 mod fields;
 mod filters;
 mod line;

@@ -4,13 +4,13 @@ use crate::descriptions::{DESCRIPTION_BYTES_MAX, Description, read_descriptions}
 use crate::read::Object;
 use crate::reply::{JsonResponse, to_json};
 use crate::responses::{Id, MinorUnits, responses};
-use crate::values::{ExactMoney, List, Percentage, not_null};
+use crate::values::{ExactMoney, List, Percentage, SignedMoney, not_null};
 use crate::{FieldError, Json};
 use fen_book::mark::{Mark, Role, head_id};
 use fen_book::{Amount, Code, TimeoutSeconds, Transfer, TransferId};
 use fen_ledger::payment::{
-    LEGS_MAX, Leg, NewPayment, NewStep, Payment, PaymentCommand, PaymentOutcome, Portion, Step, StepKind,
-    divide, reference_number,
+    Condition, LEGS_MAX, Leg, NewPayment, NewStep, Payment, PaymentCommand, PaymentOutcome, Portion, Step,
+    StepKind, divide, reference_number,
 };
 use fen_terms::Percent;
 use schemars::JsonSchema;
@@ -26,7 +26,7 @@ pub const LOOKUP_PAYMENTS_MAX: usize = 100;
 pub(crate) struct CreatePayment {
     /// The idempotency key, and the payment's id.
     id: Id,
-    /// Who pays whom, in one currency.
+    /// Who pays whom. All payers have one currency.
     legs: List<NewLeg, LEGS_MAX>,
     /// The total, which is required if a leg has a share.
     #[serde(default, deserialize_with = "not_null")]
@@ -52,6 +52,45 @@ pub(crate) struct CreatePayment {
     /// The bank's code for the kind of payment; defaults to 1.
     #[serde(default, deserialize_with = "not_null")]
     code: Option<u16>,
+    #[serde(default, deserialize_with = "not_null")]
+    condition: Option<PaymentCondition>,
+}
+
+/// What must be true of an account just before the payment, which is otherwise rejected.
+#[derive(Deserialize, JsonSchema)]
+struct PaymentCondition {
+    /// A customer's account in one of the legs; defaults to the first payer's.
+    #[serde(default, deserialize_with = "not_null")]
+    account_id: Option<Id>,
+    /// The lowest balance: posted credits less posted debits.
+    #[serde(default, deserialize_with = "not_null")]
+    balance_min: Option<SignedMoney>,
+    #[serde(default, deserialize_with = "not_null")]
+    balance_max: Option<SignedMoney>,
+    /// The lowest available balance: the balance less reserved debits.
+    #[serde(default, deserialize_with = "not_null")]
+    available_min: Option<SignedMoney>,
+    #[serde(default, deserialize_with = "not_null")]
+    available_max: Option<SignedMoney>,
+    /// The `version` that a lookup of the account has returned.
+    #[serde(default, deserialize_with = "not_null")]
+    version: Option<u64>,
+}
+
+impl PaymentCondition {
+    fn to_condition(&self) -> Result<Condition, FieldError> {
+        let [balance_min, balance_max, available_min, available_max] =
+            [self.balance_min, self.balance_max, self.available_min, self.available_max]
+                .map(|bound| Some(bound?.0));
+        let (account_id, version) = (self.account_id.unwrap_or_default().into(), self.version);
+        let condition =
+            Condition { account_id, balance_min, balance_max, available_min, available_max, version };
+        condition
+            .heads()
+            .next()
+            .map(|_| condition)
+            .ok_or_else(|| FieldError::new("condition", "has nothing to check"))
+    }
 }
 
 /// What one account pays to another: an amount or a share.
@@ -64,6 +103,9 @@ struct NewLeg {
     /// A percentage of what the legs with an amount leave of the total. The shares add up to 100.
     #[serde(default, deserialize_with = "not_null")]
     share: Option<Percentage>,
+    /// For a payee with another currency: the `received` of today's quote for this leg's amount.
+    #[serde(default, deserialize_with = "not_null")]
+    received: Option<ExactMoney>,
 }
 
 /// A capture or a refund. Without an amount, it takes all that is left.
@@ -134,8 +176,10 @@ impl CreatePayment {
             return Err(FieldError::new("timeout", "is only for a payment with `capture` false"));
         }
         let legs = self.legs.0.iter().zip(self.leg_amounts()?);
-        let legs = legs
-            .map(|(leg, amount)| Leg::new(leg.debit_account_id.into(), leg.credit_account_id.into(), amount));
+        let legs = legs.map(|(leg, amount)| Leg {
+            received: leg.received.map(|received| received.0),
+            ..Leg::new(leg.debit_account_id.into(), leg.credit_account_id.into(), amount)
+        });
         let mut payment = NewPayment::new(self.id.into(), legs.collect());
         let details = Details { reference: self.reference, metadata: self.metadata };
         let texts = PaymentTexts { description: self.description, details: details.to_text() };
@@ -148,6 +192,7 @@ impl CreatePayment {
                 ));
             }
         }
+        payment.condition = self.condition.map_or(Ok(Condition::default()), |one| one.to_condition())?;
         payment.ledger = self.ledger.map(Into::into);
         payment.code = self.code.map_or(payment.code, Code::new);
         payment.reserved_for = is_reserved.then_some(TimeoutSeconds::new(self.timeout));
@@ -279,6 +324,9 @@ responses! {
         /// What was paid or captured
         captured: MinorUnits<u128>,
         refunded: MinorUnits<u128>,
+        /// For an exchange: what the payee has received, before refunds
+        received: Option<MinorUnits<u128>>,
+        received_ledger: Option<u32>,
     }
 
     /// A capture or a refund.
@@ -332,12 +380,14 @@ impl PaymentResponse {
         let Details { reference, metadata } = serde_json::from_str(&text(1)).unwrap_or_default();
         let parts = |kind| payment.steps.iter().filter(|step| step.kind == kind).map(Into::into).collect();
         let legs = payment.terms.legs.iter().zip(payment.captured.iter().zip(&payment.refunded));
-        let legs = legs.map(|(leg, (captured, refunded))| PaymentLeg {
+        let legs = legs.enumerate().map(|(index, (leg, (captured, refunded)))| PaymentLeg {
             debit_account_id: Id(leg.debit_account_id.get()),
             credit_account_id: Id(leg.credit_account_id.get()),
             amount: minor_units(leg.amount),
             captured: minor_units(*captured),
             refunded: minor_units(*refunded),
+            received: leg.received.map(minor_units),
+            received_ledger: payment.proceeds_of(index).map(|proceeds| proceeds.ledger.get()),
         });
         Self {
             id: Id(payment.terms.id.get()),

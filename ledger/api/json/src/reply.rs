@@ -133,6 +133,8 @@ responses! {
         account: AccountResponse,
         limit: MinorUnits<u128>,
         pendings: Vec<PendingResponse>,
+        /// Changes with every amount that is posted, reserved or released; for a payment's `condition`
+        version: u64 = position.account.version(),
     }
 
     /// The balances after an entry.

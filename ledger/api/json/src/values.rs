@@ -152,6 +152,13 @@ pub struct ExactMoney(pub Amount);
 text_field!(ExactMoney, "money", "an integer", |text| parse_decimal_integer(text, u128::MAX)
     .map(Amount::new));
 
+/// An amount in minor units that can be negative.
+#[derive(Clone, Copy)]
+pub(crate) struct SignedMoney(pub(crate) i128);
+text_field!(SignedMoney, "signed_money", "a string such as \"-12\"", |text| {
+    text.parse().map_err(|_| format!("'{text}' is not a whole number of minor units"))
+});
+
 /// An amount in loan or deposit terms, in the [`Units`](crate::read::Units) of its request.
 #[derive(Clone, Copy, Default, Deserialize)]
 #[serde(transparent)]

@@ -1,14 +1,6 @@
 //! Foreign exchange: the bank's position in each currency, its valuation, and currency exchange.
 //!
-//! Each ledger has one currency and balances on its own. An exchange therefore passes through the bank's
-//! **position** account in the foreign currency and its **equivalent** account in the base currency. Their
-//! balances show how much the bank holds and what it cost.
-//!
-//! | operation | in the foreign currency | in the base currency |
-//! |---|---|---|
-//! | a customer buys dollars | position -> customer | customer -> equivalent -> margin |
-//! | a customer sells dollars | customer -> position | equivalent -> customer, margin |
-//! | revaluation | | equivalent <-> revaluation gain or loss |
+//! [`fen_book::exchange`] describes the accounts. A revaluation posts between an equivalent and the gains and losses.
 //!
 //! An exchange is one linked chain, so it is atomic. The bank's own accounts have a part on every shard, so
 //! only the two customer accounts must be on the same shard, as all accounts of one customer are. A leg
@@ -23,9 +15,10 @@ use crate::error::AccountingError;
 use crate::foreign_currency::unclosed_income;
 use crate::internal::{self, account_in_slot_of, customer_account};
 use crate::late::{self, BackdatedEntryTotals};
-use crate::rates::{ExchangeRates, PARTS_PER_MILLION};
+use crate::rates::{ExchangeRates, conversion_overflow_error};
 use crate::statements::chart_index;
 use crate::sum::{DebitsAndCredits, PostingSide};
+use fen_book::exchange::{Quote, QuoteStatus};
 use fen_book::home::{Home, home, is_between_bank_accounts};
 use fen_book::reversal::reversal_id_after_rejections;
 use fen_book::{
@@ -320,8 +313,8 @@ pub struct ExchangeOrder {
     pub payee: Account,
     /// The amount paid, in minor units of the payer's currency.
     pub amount: u128,
-    /// The bank's margin, in parts per million.
-    pub margin_ppm: u128,
+    /// The bank's margin in parts per million, instead of that of the rates.
+    pub margin_ppm: Option<u32>,
 }
 
 /// A planned exchange, ready to post.
@@ -361,7 +354,6 @@ impl ExchangeOrder {
     /// # Errors
     /// Returns an error if a rate is missing or the amount is so small that nothing would be received.
     pub fn plan(&self, rates: &ExchangeRates, day: Day) -> Result<PlannedExchange, AccountingError> {
-        let base_currency = rates.base_currency();
         let (from, to) = (self.payer.ledger.get(), self.payee.ledger.get());
         if from == to {
             return Err(AccountingError::rejected(
@@ -369,71 +361,25 @@ impl ExchangeOrder {
                 message!("error-use-fen-pay-for-payments-in-one"),
             ));
         }
-        let received_amount =
-            rates.exchange_proceeds(self.amount, (from, to), self.margin_ppm.min(PARTS_PER_MILLION), day)?;
-        if received_amount == 0 {
-            let message = "the amount is too small: nothing would be received";
-            return Err(AccountingError::rejected(message, message!("error-specify-larger-amount")));
-        }
-        let paid_value = rates.to_base_currency(from, self.amount, day)?;
-        let value = rates.to_base_currency(to, received_amount, day)?;
-        let margin = paid_value.checked_sub(value).ok_or_else(|| {
-            AccountingError::rejected(
-                message!("error-value-received-would-exceed-value-paid"),
-                message!("error-check-rates-of-both-currencies"),
-            )
-        })?;
-        let mut exchange =
-            PlannedExchange { received_amount, margin, accounts_to_create: Vec::new(), legs: Vec::new() };
-        // On each side, the base-currency account is either the customer's account or a position's
-        // equivalent.
-        let (is_bought, is_sold) = (to != base_currency.number(), from != base_currency.number());
-        let source_equivalent = if is_sold {
-            internal::fx_equivalent_account(from, base_currency)
-        } else {
-            internal::fx_equivalent_account(to, base_currency)
-        };
-        if is_sold {
-            exchange.accounts_to_create.extend([internal::position_account(from), source_equivalent]);
-            exchange.add_linked_leg(
-                self,
-                (self.payer.id, internal::position_account(from).id),
-                self.amount,
-                from,
-            );
-        } else {
-            exchange.accounts_to_create.push(source_equivalent);
-            exchange.add_linked_leg(self, (self.payer.id, source_equivalent.id), self.amount, from);
-        }
-        if is_bought {
-            let target_equivalent = internal::fx_equivalent_account(to, base_currency);
-            exchange.accounts_to_create.extend([internal::position_account(to), target_equivalent]);
-            if is_sold {
-                exchange.add_linked_leg(
-                    self,
-                    (source_equivalent.id, target_equivalent.id),
-                    value,
-                    base_currency.number(),
-                );
+        let (sold, bought) = (rates.rate_on(from, day)?, rates.rate_on(to, day)?);
+        let margin_ppm = self.margin_ppm.unwrap_or(sold.margin_ppm.max(bought.margin_ppm));
+        let quote = Quote::new(Amount::new(self.amount), (&sold, &bought), margin_ppm).map_err(|status| {
+            if status == QuoteStatus::NothingWouldBeReceived {
+                let message = "the amount is too small: nothing would be received";
+                AccountingError::rejected(message, message!("error-specify-larger-amount"))
+            } else {
+                conversion_overflow_error()
             }
-            exchange.add_linked_leg(
-                self,
-                (internal::position_account(to).id, self.payee.id),
-                received_amount,
-                to,
-            );
-        } else {
-            exchange.add_linked_leg(self, (source_equivalent.id, self.payee.id), received_amount, to);
-        }
-        if margin > 0 {
-            exchange.accounts_to_create.push(internal::fx_margin_account(base_currency));
-            exchange.add_linked_leg(
-                self,
-                (source_equivalent.id, internal::fx_margin_account(base_currency).id),
-                margin,
-                base_currency.number(),
-            );
-        }
+        })?;
+        // Each leg has the order's id until the chain is completed.
+        let (id, code) = (self.id, Code::new(internal::EXCHANGE_TRANSFER_CODE));
+        let legs = quote.postings(self.payer.id, self.payee.id).into_iter();
+        let mut exchange = PlannedExchange {
+            received_amount: quote.received.get(),
+            margin: quote.margin.get(),
+            accounts_to_create: quote.accounts(),
+            legs: legs.map(|leg| Transfer { id, code, user_data_128: id.get(), ..leg }.linked()).collect(),
+        };
         exchange.complete_chain();
         Ok(exchange)
     }
@@ -500,18 +446,6 @@ impl PlannedExchange {
         };
         // Whether the leg is linked depends on the margin.
         Ok(first_difference(&Transfer { flags: posted.flags, ..*payers_leg }, &posted))
-    }
-
-    /// Adds a leg that is linked to the next one. It has the order's id until the chain is completed.
-    fn add_linked_leg(
-        &mut self,
-        order: &ExchangeOrder,
-        sides: (AccountId, AccountId),
-        amount: u128,
-        ledger: u32,
-    ) {
-        let leg = build_leg(order.id, sides, amount, ledger, internal::EXCHANGE_TRANSFER_CODE);
-        self.legs.push(Transfer { flags: TransferFlags::LINKED, user_data_128: order.id.get(), ..leg });
     }
 
     /// Posts the exchange. Returns `false` if it was already posted.

@@ -6,10 +6,10 @@
 //!
 //! | account | opened by | code |
 //! |---|---|---|
-//! | position in a foreign currency | the first exchange | [`POSITION_ACCOUNT_CODE`] |
-//! | its base-currency equivalent | the first exchange | [`EQUIVALENT_ACCOUNT_CODE`] |
-//! | revaluation gains and losses | the first exchange | [`REVALUATION_ACCOUNT_CODE`] |
-//! | the bank's exchange margin | the first exchange | [`MARGIN_ACCOUNT_CODE`] |
+//! | position in a foreign currency | the first rate or exchange | [`POSITION_ACCOUNT_CODE`] |
+//! | its base-currency equivalent | the first rate or exchange | [`EQUIVALENT_ACCOUNT_CODE`] |
+//! | revaluation gains and losses | the first revaluation | [`REVALUATION_ACCOUNT_CODE`] |
+//! | the bank's exchange margin | the first rate or exchange | [`MARGIN_ACCOUNT_CODE`] |
 //! | retained earnings, unless the bank already has an account for them | the first year-end close | from the chart |
 //! | the offset of a closed control account | the year-end close | [`YEAR_END_CLOSING_CODE`] |
 //!
@@ -18,9 +18,12 @@
 
 use fen_book::home::{Home, home};
 use fen_book::loan::codes::CONTROL_CODE;
+use fen_book::voucher::general_ledger_account_id as id;
 use fen_book::{Account, AccountId, Code, LedgerCode, Transfer, TransferId};
 use fen_terms::Currency;
 use sha2::{Digest, Sha256};
+
+pub use fen_book::voucher::{EQUIVALENT_ACCOUNT_CODE, MARGIN_ACCOUNT_CODE, POSITION_ACCOUNT_CODE};
 
 /// The code of the accounts that offset loan income and expense in a year-end close, and of closing
 /// transfers.
@@ -29,14 +32,8 @@ pub const YEAR_END_CLOSING_CODE: u16 = fen_book::voucher::YEAR_END_CLOSING_CODE;
 pub const REVALUATION_TRANSFER_CODE: u16 = fen_book::voucher::REVALUATION_TRANSFER_CODE;
 /// The code of currency exchange transfers.
 pub const EXCHANGE_TRANSFER_CODE: u16 = fen_book::transfer::EXCHANGE_CODE;
-/// The code of foreign-currency position accounts.
-pub const POSITION_ACCOUNT_CODE: u16 = 9_910;
-/// The code of the accounts for the base-currency equivalents of the positions.
-pub const EQUIVALENT_ACCOUNT_CODE: u16 = 9_911;
 /// The code of the accounts for revaluation gains and losses.
 pub const REVALUATION_ACCOUNT_CODE: u16 = 9_912;
-/// The code of the accounts for the bank's exchange margin.
-pub const MARGIN_ACCOUNT_CODE: u16 = 9_913;
 
 const LOW_64_BITS_MASK: u128 = 0xffff_ffff_ffff_ffff;
 const INTERNAL_ID_MARKER: u128 = fen_book::voucher::GENERAL_LEDGER_ID_MARKER;
@@ -51,12 +48,6 @@ mod purpose {
     pub(super) const YEAR_END_CLOSING_ACCOUNT: u128 = 6;
 }
 
-fn id(purpose: u128, bits: u128) -> AccountId {
-    AccountId::new(
-        LOW_64_BITS_MASK << 64 | (bits << 12 & LOW_64_BITS_MASK) | purpose << 8 | INTERNAL_ID_MARKER,
-    )
-}
-
 fn build_account(id: AccountId, ledger: u32, code: u16) -> Account {
     Account { id, ledger: LedgerCode::new(ledger), code: Code::new(code), ..Account::default() }
 }
@@ -64,16 +55,12 @@ fn build_account(id: AccountId, ledger: u32, code: u16) -> Account {
 /// Returns the position account of a foreign currency. It has a credit balance if the bank holds more of the
 /// currency than it owes.
 pub fn position_account(foreign: u32) -> Account {
-    build_account(fen_book::voucher::position_account_id(foreign), foreign, POSITION_ACCOUNT_CODE)
+    fen_book::exchange::position_account(foreign.into())
 }
 
 /// Returns the account for the cost of a position in the base currency.
 pub fn fx_equivalent_account(foreign: u32, base_currency: Currency) -> Account {
-    build_account(
-        id(purpose::FX_EQUIVALENT_ACCOUNT, foreign.into()),
-        base_currency.number(),
-        EQUIVALENT_ACCOUNT_CODE,
-    )
+    fen_book::exchange::equivalent_account(foreign.into(), base_currency.number().into())
 }
 
 /// Returns the account for revaluation gains and losses.
@@ -87,11 +74,7 @@ pub fn revaluation_account(base_currency: Currency) -> Account {
 
 /// Returns the account for the bank's exchange margin.
 pub fn fx_margin_account(base_currency: Currency) -> Account {
-    build_account(
-        id(purpose::FX_MARGIN_ACCOUNT, base_currency.number().into()),
-        base_currency.number(),
-        MARGIN_ACCOUNT_CODE,
-    )
+    fen_book::exchange::margin_account(base_currency.number().into())
 }
 
 /// Returns the retained earnings account for a bank that has none of its own.

@@ -3,14 +3,17 @@
 //! Each row gives a foreign currency and its price in the base currency: `USD,7.1054`. `per` is the number of
 //! units quoted, since many rates are published per hundred (`JPY,4.7120,100`). `date` allows one file to
 //! cover many days; the latest rate on or before a day applies, for up to a quarter. A table is rejected if an unknown column
-//! might give the number of units, or if it has two rates for the same day. Arithmetic is exact. A value is
-//! rounded once, half to even; an amount paid to a customer is rounded down.
+//! might give the number of units, or if it has two rates for the same day. The [rates in the
+//! ledger](ExchangeRates::from_ledger) form such a table too.
 
 mod error;
 
 pub use error::{RateRowError, RatesError};
 
 use crate::error::AccountingError;
+use fen_book::Amount;
+use fen_book::exchange::{ExchangeRate, RATE_DECIMALS};
+use fen_connection::{Connection, report_query};
 use fen_messages::message;
 use fen_payments::rows::parse_date;
 use fen_tabular::{
@@ -18,17 +21,10 @@ use fen_tabular::{
     parse_formatted_integer,
 };
 use fen_terms::{Currency, Day, shown};
-use num_bigint::BigUint;
 use std::collections::HashMap;
-
-/// The number of decimal places in a stored rate.
-const RATE_DECIMALS: u8 = 9;
 
 /// The number of days after its date for which a rate applies, so that a quarterly table suffices.
 const RATE_AGE_DAYS_MAX: i32 = 92;
-
-/// The denominator of a margin: margins are in parts per million.
-pub const PARTS_PER_MILLION: u128 = 1_000_000;
 
 /// Names that banks use for the column with the number of units.
 const QUOTATION_UNIT_COLUMN_NAMES: [&str; 14] = [
@@ -51,42 +47,22 @@ const QUOTATION_UNIT_COLUMN_NAMES: [&str; 14] = [
 /// Unit counts that rates are commonly quoted for.
 const COMMON_QUOTATION_UNITS: [&str; 5] = ["10", "100", "1000", "10000", "100000"];
 
-/// The price of a foreign currency on a given day.
+/// A row of a table.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct ExchangeRate {
+pub struct DatedRate {
     /// The foreign currency.
     pub currency: Currency,
     /// The date of the rate; `None` if the file gives none.
     pub date: Option<Day>,
-    /// The price in the base currency, with nine decimal places.
-    base_currency_price: u128,
-    /// The number of foreign units that the price is for.
-    quoted_units: u128,
+    /// The rate.
+    pub rate: ExchangeRate,
 }
 
 /// A table of exchange rates. See the module documentation.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct ExchangeRates {
     base_currency: Currency,
-    rates: Vec<ExchangeRate>,
-}
-
-/// Divides the product of `numerator` by the product of `denominator`, rounding either half to even or down.
-fn multiply_and_divide(numerator: &[u128], denominator: &[u128], round_half_even: bool) -> Option<u128> {
-    let product =
-        |factors: &[u128]| factors.iter().fold(BigUint::from(1_u8), |product, factor| product * *factor);
-    let (numerator, denominator) = (product(numerator), product(denominator));
-    if denominator == BigUint::ZERO {
-        return None;
-    }
-    let (quotient, twice_remainder) = (&numerator / &denominator, (&numerator % &denominator) * 2_u8);
-    let round_up = round_half_even
-        && (twice_remainder > denominator || (twice_remainder == denominator && quotient.bit(0)));
-    u128::try_from(quotient + u8::from(round_up)).ok()
-}
-
-fn minor_units_per_major(currency: Currency) -> u128 {
-    10_u128.pow(u32::from(currency.decimals()))
+    rates: Vec<DatedRate>,
 }
 
 impl ExchangeRates {
@@ -119,8 +95,8 @@ impl ExchangeRates {
         let unknown: Vec<(usize, String)> = table.header().iter().cloned().enumerate().collect();
         let unknown: Vec<_> =
             unknown.into_iter().filter(|(column, _)| !column_indexes.contains(&Some(*column))).collect();
-        let (mut rates, mut errors) = (Vec::<ExchangeRate>::new(), Vec::new());
-        let mut lines: HashMap<(u32, Option<Day>), (ExchangeRate, u64)> = HashMap::new();
+        let (mut rates, mut errors) = (Vec::new(), Vec::new());
+        let mut lines: HashMap<(u32, Option<Day>), (DatedRate, u64)> = HashMap::new();
         while let Some(row) = table.next_row().map_err(|error| vec![error.into()])? {
             let row_error = |error| RatesError::Row { line: row.line(), error };
             let may_be_units =
@@ -129,7 +105,7 @@ impl ExchangeRates {
                 let (column, cell) = (name.clone(), row.cell(*column).to_owned());
                 errors.push(row_error(RateRowError::PossibleUnitsColumn { column, cell }));
             }
-            let rate = match parse_rate_row(row, column_indexes, separators) {
+            let rate = match parse_rate_row(row, column_indexes, separators, base_currency) {
                 Ok(rate) => rate,
                 Err(error) => {
                     errors.push(row_error(error));
@@ -148,6 +124,27 @@ impl ExchangeRates {
             rates.push(rate);
         }
         if errors.is_empty() { Ok(Self { base_currency, rates }) } else { Err(errors) }
+    }
+
+    /// Returns the rates that the ledger has in this base currency, if there are any.
+    ///
+    /// # Errors
+    /// Returns an error if the ledger request fails.
+    pub fn from_ledger(
+        books: &dyn Connection,
+        base_currency: Currency,
+    ) -> Result<Option<Self>, AccountingError> {
+        let stored = books.run_report(report_query::ExchangeRates(()))?.into_iter().flatten();
+        let rates = stored.filter(|row| row.base_ledger == base_currency.number()).filter_map(|row| {
+            let currency = Currency::from_number(row.ledger)?;
+            Some(DatedRate { currency, date: Some(row.from.0), rate: row.to_rate()? })
+        });
+        Ok(Some(Self { base_currency, rates: rates.collect() }).filter(|table| !table.rates.is_empty()))
+    }
+
+    /// Returns the rows.
+    pub fn rows(&self) -> &[DatedRate] {
+        &self.rates
     }
 
     /// Returns the bank's base currency.
@@ -175,13 +172,16 @@ impl ExchangeRates {
     /// # Errors
     /// Returns an error if there is no such rate, or if it is more than 92 days old.
     pub fn rate_on(&self, ledger: u32, day: Day) -> Result<ExchangeRate, AccountingError> {
+        if ledger == self.base_currency.number() {
+            return Ok(ExchangeRate::of_base(ledger.into()));
+        }
         let is_in_force =
-            |rate: &&ExchangeRate| rate.currency.number() == ledger && rate.date.is_none_or(|on| on <= day);
+            |rate: &&DatedRate| rate.currency.number() == ledger && rate.date.is_none_or(|on| on <= day);
         let latest = self.rates.iter().filter(is_in_force).max_by_key(|rate| rate.date).copied();
         // A ledger without business dates asks for the last day, and gets the latest rates.
         let is_stale = |date: &Day| day != Day::MAX && date.days_until(day) > RATE_AGE_DAYS_MAX;
         let stale = latest.and_then(|rate| rate.date).filter(is_stale);
-        latest.filter(|_| stale.is_none()).ok_or_else(|| {
+        latest.filter(|_| stale.is_none()).map(|row| row.rate).ok_or_else(|| {
             let currency = shown::currency(ledger);
             let message = match stale {
                 Some(date) => message!("error-exchange-rate-is-stale", currency, day, date),
@@ -196,52 +196,15 @@ impl ExchangeRates {
     /// # Errors
     /// Returns an error if there is no rate or the value overflows an amount.
     pub fn to_base_currency(&self, ledger: u32, amount: u128, day: Day) -> Result<u128, AccountingError> {
-        if ledger == self.base_currency.number() || amount == 0 {
+        if amount == 0 {
             return Ok(amount);
         }
-        let rate = self.rate_on(ledger, day)?;
-        let (numerator, denominator) = rate.conversion_factors(self.base_currency);
-        multiply_and_divide(&[amount, numerator[0], numerator[1]], &denominator, true)
-            .ok_or_else(conversion_overflow_error)
-    }
-
-    /// Returns the amount that the customer receives in an exchange, after the bank's margin in [`PARTS_PER_MILLION`] per
-    /// million.
-    ///
-    /// # Errors
-    /// Same as [`ExchangeRates::to_base_currency`].
-    pub fn exchange_proceeds(
-        &self,
-        amount: u128,
-        (from, to): (u32, u32),
-        margin_ppm: u128,
-        day: Day,
-    ) -> Result<u128, AccountingError> {
-        let fraction = |ledger: u32| -> Result<([u128; 2], [u128; 3]), AccountingError> {
-            if ledger == self.base_currency.number() {
-                return Ok(([1; 2], [1; 3]));
-            }
-            Ok(self.rate_on(ledger, day)?.conversion_factors(self.base_currency))
-        };
-        let ((sold, sold_divisors), (bought, bought_divisors)) = (fraction(from)?, fraction(to)?);
-        let net_ppm = PARTS_PER_MILLION.saturating_sub(margin_ppm);
-        let numerator = [&[amount, net_ppm][..], &sold[..], &bought_divisors[..]].concat();
-        let denominator = [&[PARTS_PER_MILLION][..], &sold_divisors[..], &bought[..]].concat();
-        multiply_and_divide(&numerator, &denominator, false).ok_or_else(conversion_overflow_error)
+        let value = self.rate_on(ledger, day)?.value_of(Amount::new(amount));
+        value.map(Amount::get).ok_or_else(conversion_overflow_error)
     }
 }
 
-impl ExchangeRate {
-    /// Returns the multipliers and divisors that convert an amount in minor units to the base currency.
-    fn conversion_factors(&self, base_currency: Currency) -> ([u128; 2], [u128; 3]) {
-        (
-            [self.base_currency_price, minor_units_per_major(base_currency)],
-            [10_u128.pow(u32::from(RATE_DECIMALS)), self.quoted_units, minor_units_per_major(self.currency)],
-        )
-    }
-}
-
-fn conversion_overflow_error() -> AccountingError {
+pub(crate) fn conversion_overflow_error() -> AccountingError {
     AccountingError::rejected(
         "an amount is too large to be converted",
         "check its rate: `per` may be missing",
@@ -283,7 +246,8 @@ fn parse_rate_row(
     row: TableRow<'_>,
     column_indexes: [Option<usize>; 4],
     separators: Separators,
-) -> Result<ExchangeRate, RateRowError> {
+    base_currency: Currency,
+) -> Result<DatedRate, RateRowError> {
     let [currency, cost, per, date] =
         column_indexes.map(|index| index.map_or("", |index| row.cell(index).trim()));
     let currency = Currency::from_code(&canonical_name(currency).to_uppercase())
@@ -302,7 +266,9 @@ fn parse_rate_row(
     } else {
         Some(parse_date(date).ok_or_else(|| RateRowError::InvalidDate(date.to_owned()))?)
     };
-    Ok(ExchangeRate { currency, date: on, base_currency_price: cost, quoted_units: per })
+    let (ledger, base_ledger) = (currency.number().into(), base_currency.number().into());
+    let rate = ExchangeRate { ledger, base_ledger, price: cost, units: per, margin_ppm: 0 };
+    Ok(DatedRate { currency, date: on, rate })
 }
 
 #[cfg(test)]
@@ -331,8 +297,15 @@ mod tests {
         assert_eq!(rates.to_base_currency(392, 1_000, last).unwrap(), 4_712);
         assert_eq!(rates.to_base_currency(156, 5, last).unwrap(), 5);
         // 100 yuan less a margin of 0.5%, at 7.2.
-        assert_eq!(rates.exchange_proceeds(10_000, (156, 840), 5_000, last).unwrap(), 1_381);
-        assert_eq!(rates.exchange_proceeds(1_381, (840, 392), 0, last).unwrap(), 2_109);
+        let proceeds = |amount, from, to, margin| {
+            let [sold, bought] = [from, to].map(|ledger| rates.rate_on(ledger, last).unwrap());
+            fen_book::exchange::Quote::new(Amount::new(amount), (&sold, &bought), margin)
+                .unwrap()
+                .received
+                .get()
+        };
+        assert_eq!(proceeds(10_000, 156, 840, 5_000), 1_381);
+        assert_eq!(proceeds(1_381, 840, 392, 0), 2_109);
         let error = rates.to_base_currency(840, 1, parse_day("2026-12-29")).unwrap_err();
         assert!(error.to_string().contains("no exchange rate for USD on 2026-12-29"), "{error}");
         assert!(rates.to_base_currency(840, u128::MAX, last).is_err(), "too large for an amount");
@@ -344,9 +317,7 @@ mod tests {
             ExchangeRates::parse(Currency::from_code("CNY").unwrap(), SAMPLE_RATES_FILE.as_bytes()).unwrap();
         assert_eq!(rates.to_base_currency(840, 100, parse_day("2027-04-02")).unwrap(), 720);
         let day = parse_day("2027-04-03");
-        for result in
-            [rates.to_base_currency(840, 100, day), rates.exchange_proceeds(720, (156, 840), 0, day)]
-        {
+        for result in [rates.to_base_currency(840, 100, day).map(drop), rates.rate_on(840, day).map(drop)] {
             let error = result.unwrap_err().to_string();
             assert!(error.contains("USD") && error.contains("2026-12-31"), "{error}");
         }

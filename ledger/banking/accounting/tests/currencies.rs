@@ -32,7 +32,7 @@ fn order(books: &dyn Connection, id: u128, (from, to): (u32, u32), amount: u128)
         payer: account(from),
         payee: account(to),
         amount,
-        margin_ppm: 5_000,
+        margin_ppm: Some(5_000),
     }
 }
 
@@ -303,7 +303,7 @@ fn exchange_between_bank_accounts_is_reversed_in_the_slot_of_its_legs() {
         [(1, 156), (2, 840)].map(|(number, ledger)| open_bank_account(&books, number, ledger));
     let plan = |id: u128| {
         let order =
-            ExchangeOrder { id: TransferId::new(id), payer, payee, amount: 10_000, margin_ppm: 5_000 };
+            ExchangeOrder { id: TransferId::new(id), payer, payee, amount: 10_000, margin_ppm: Some(5_000) };
         order.plan(&rates("7.2"), day("2026-12-01")).unwrap()
     };
     // Several shards get the legs as planned.

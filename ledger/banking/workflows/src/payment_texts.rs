@@ -9,7 +9,9 @@ use fen_connection::{Connection, ConnectionError};
 use fen_customers::{CustomerFile, CustomerStore};
 use fen_json::payments::{PaymentResponse, PaymentTexts};
 use fen_ledger::Period;
-use fen_ledger::payment::{self, PaymentBooks, PaymentCommand, PaymentOutcome, payment_id_of};
+use fen_ledger::payment::{
+    self, PaymentBooks, PaymentCommand, PaymentOutcome, Quote, QuoteRequest, QuoteStatus, payment_id_of,
+};
 
 /// An embedded ledger that stores a payment's texts with its chain.
 struct DescribedBooks<'a> {
@@ -35,6 +37,13 @@ impl PaymentBooks for DescribedBooks<'_> {
 
     async fn lookup_parties(&self, ids: &[AccountId]) -> Result<Vec<Option<Account>>, ConnectionError> {
         self.books.lookup_parties(ids).await
+    }
+
+    async fn quote(
+        &self,
+        request: QuoteRequest,
+    ) -> Result<Option<Result<Quote, QuoteStatus>>, ConnectionError> {
+        self.books.quote(request).await
     }
 
     async fn open_payments_account(&self, account: Account) -> Result<(), ConnectionError> {

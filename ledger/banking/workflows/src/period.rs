@@ -35,6 +35,21 @@ pub fn plan_revaluation(
     exchange::plan_revaluation(books, chart, rates, day)
 }
 
+/// Returns the rates that value a period's end: the given ones, or else the ledger's if there is a chart.
+///
+/// # Errors
+/// Returns an error if the ledger request fails.
+pub fn closing_rates(
+    books: &dyn Connection,
+    chart: Option<&Chart>,
+    given: Option<ExchangeRates>,
+) -> Result<Option<ExchangeRates>, AccountingError> {
+    match (given, chart) {
+        (None, Some(chart)) => ExchangeRates::from_ledger(books, chart.currency),
+        (given, _) => Ok(given),
+    }
+}
+
 /// The reason why a period was not closed.
 #[derive(Debug, Error)]
 pub enum CloseError {

@@ -50,6 +50,7 @@ mod day_end_task;
 pub mod decision;
 pub mod deposit;
 mod error;
+pub mod exchange;
 #[cfg(feature = "fault-injection")]
 pub mod fault_injection;
 mod history;
@@ -102,7 +103,7 @@ pub use journal::{movement, tail};
 pub use loan::bank_days::BankDays;
 pub use packed::SpillStorage;
 pub use payment::plan::first_difference;
-pub use payment::{ChainEnd, clearing, mark, pendings, reversal, side};
+pub use payment::{ChainEnd, clearing, condition, mark, pendings, reversal, side};
 pub use prefetch::Prefetch;
 pub use preview::Preview;
 pub use quantity::{

@@ -15,12 +15,19 @@ pub const VOUCHER_CODE: u16 = 9_904;
 /// The `user_data_32` that distinguishes those transfers from a client's own with the same code.
 pub const VOUCHER_USER_DATA_MARKER: u32 = 0x6665_6e76;
 
+/// The code of the bank's positions in foreign currencies.
+pub const POSITION_ACCOUNT_CODE: u16 = 9_910;
+/// The code of the accounts for the cost of those positions in the base currency.
+pub const EQUIVALENT_ACCOUNT_CODE: u16 = 9_911;
+/// The code of the accounts for the bank's exchange margin.
+pub const MARGIN_ACCOUNT_CODE: u16 = 9_913;
+
 /// The lowest byte of the ids of the accounts that the general ledger opens.
 pub const GENERAL_LEDGER_ID_MARKER: u128 = 0xfe;
 
-/// Returns the id of the bank's position in a foreign currency, which every shard has from the first exchange on.
-pub fn position_account_id(currency: u32) -> AccountId {
-    AccountId::new(u128::MAX << 64 | u128::from(currency) << 12 | 1 << 8 | GENERAL_LEDGER_ID_MARKER)
+/// Returns the id of an account that the general ledger opens. The lower 52 `bits` tell those of one purpose apart.
+pub fn general_ledger_account_id(purpose: u128, bits: u128) -> AccountId {
+    AccountId::new(u128::MAX << 64 | bits << 12 | purpose << 8 | GENERAL_LEDGER_ID_MARKER)
 }
 
 /// Whether the value of the bank's currency positions on a period's last day was checked. The check needs exchange

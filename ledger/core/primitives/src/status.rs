@@ -268,6 +268,8 @@ named! {
         /// The transfer reverses an automatic posting. Such postings follow from terms and are corrected
         /// through them.
         TakesBackTheBanksOwn = 770, "takes_back_the_banks_own";
+        /// The account's balance or version is not as the payment's condition requires.
+        ConditionNotMet = 780, "condition_not_met";
         /// The transfer was created.
         Created = 0, "created";
     }
@@ -317,6 +319,7 @@ impl CreateTransferStatus {
         Self::TakesBackAPart,
         Self::TakesBackNothing,
         Self::TakesBackTheBanksOwn,
+        Self::ConditionNotMet,
     ];
 
     /// Returns whether this rejection is checked after the id checks, which implies that the id was unused
@@ -358,6 +361,7 @@ impl CreateTransferStatus {
             | Self::ExceedsTotalMax
             | Self::ExceedsPaymentsMax
             | Self::PeriodIsClosed
+            | Self::ConditionNotMet
             | Self::DebitAccountAlreadyClosed
             | Self::CreditAccountAlreadyClosed => true,
             Self::LinkedEventFailed

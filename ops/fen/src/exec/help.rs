@@ -13,12 +13,13 @@ pub(super) fn request_schema(operation: WriteOperation) -> &'static Value {
 }
 
 /// The placeholders in [`HELP_TEMPLATE`], each with the area whose operations replace it.
-const SECTION_PLACEHOLDERS: [(&str, OperationArea); 8] = [
+const SECTION_PLACEHOLDERS: [(&str, OperationArea); 9] = [
     ("<loans>", OperationArea::Loans),
     ("<microfinance>", OperationArea::Microfinance),
     ("<deposits>", OperationArea::Deposits),
     ("<restrictions>", OperationArea::Restrictions),
     ("<periods>", OperationArea::Periods),
+    ("<exchange>", OperationArea::Exchange),
     ("<collections>", OperationArea::Collections),
     ("<decisions>", OperationArea::CreditDecisions),
     ("<receivables>", OperationArea::Receivables),
@@ -128,6 +129,11 @@ Spending rules, holds, customers:
 
 Accounting periods:
 <periods>
+
+Currency exchange:
+<exchange>
+  get_exchange_rates: all of them
+  quote_exchange: account_id, amount, to_ledger
 
 Collections and portfolio reports (every query also takes product_ids, officer and branch, except the lookup):
 <collections>

@@ -33,7 +33,7 @@ first and last month it may be of any length. Income and expense are transferred
 Safe to repeat: late entries since the last time are closed then. Income in foreign currencies joins the bank's currency positions, and its
 value at --rates, each day's at its own rate, goes to retained earnings.
 
-A bank with currency positions needs --rates: a revaluation that is missing on the last day is posted first. Balances on the wrong side are listed.
+A bank with currency positions needs rates: a revaluation that is missing on the last day is posted first. Balances on the wrong side are listed.
 Exit codes: 0 closed, 1 cannot be closed.")]
 pub(super) struct Arguments {
     /// The period, such as 2026-11, 2026-Q4, 2026 or 2026-04..2027-03.
@@ -41,7 +41,7 @@ pub(super) struct Arguments {
     period: ReportPeriod,
     #[command(flatten)]
     charted: ChartArguments,
-    /// Exchange rates of the year's days: a CSV with the columns currency and rate, and date.
+    /// Exchange rates of the year's days: a CSV with the columns currency and rate, and date [default: those of `fen gl rates`].
     #[arg(long, value_name = "FILE")]
     rates: Option<PathBuf>,
     /// Show what would be posted, and post nothing.
@@ -58,6 +58,7 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let (first_day, last_day) = arguments.period.first_and_last_day(chart.fiscal_year_start_month)?;
     let rates = arguments.charted.read_optional_rates(&chart, arguments.rates.as_deref())?;
     let books = &*arguments.charted.books.open()?;
+    let rates = fen_workflows::period::closing_rates(books, Some(&chart), rates)?;
     let end = YearEnd { year: BusinessYear { first_day, last_day }, chart: &chart, rates: rates.as_ref() };
     let (plan, posted_counts, omissions, revalued) = if arguments.preview {
         (end.plan(books)?, None, end.period_end().find_omissions(books)?, String::new())
@@ -89,6 +90,7 @@ fn close_months(arguments: &Arguments, period: BusinessYear, json: bool) -> Resu
     let chart = (charted.chart.exists() || rates.is_some()).then(|| charted.read()).transpose()?;
     let rates =
         chart.as_ref().map_or(Ok(None), |chart| charted.read_optional_rates(chart, rates.as_deref()))?;
+    let rates = fen_workflows::period::closing_rates(books, chart.as_ref(), rates)?;
     let end = PeriodEnd { last_day: last, chart: chart.as_ref(), rates: rates.as_ref() };
     if *preview {
         let omissions = end.find_omissions(books)?;

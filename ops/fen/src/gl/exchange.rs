@@ -10,10 +10,9 @@ use clap::Args;
 use fen_accounting::exchange::{
     self, CurrencyPosition, ExchangeOrder, PositionRevaluation, current_rate_date,
 };
-use fen_accounting::rates::PARTS_PER_MILLION;
 use fen_accounting::{DebitsAndCredits, PostingSide};
 use fen_book::TransferId;
-use fen_terms::{Day, Money};
+use fen_terms::Day;
 use fen_workflows::period::plan_revaluation;
 use serde_json::json;
 use std::path::PathBuf;
@@ -45,9 +44,9 @@ Exit codes: 0 done, 1 a rate is missing.")]
 pub(super) struct RevalueArguments {
     #[command(flatten)]
     charted: ChartArguments,
-    /// Exchange rates: a CSV with the columns currency and rate.
+    /// Exchange rates: a CSV with the columns currency and rate [default: those of `fen gl rates`].
     #[arg(long, value_name = "FILE")]
-    rates: PathBuf,
+    rates: Option<PathBuf>,
     /// Revalue as of the end of this closed day, by late entries: see `fen gl adjust` [default: the business date].
     #[arg(long, value_name = "DATE", value_parser = crate::ids::parse_day)]
     on: Option<Day>,
@@ -76,12 +75,12 @@ pub(super) struct CurrencyExchangeArguments {
     amount: String,
     #[command(flatten)]
     charted: ChartArguments,
-    /// Exchange rates: a CSV with the columns currency and rate.
+    /// Exchange rates: a CSV with the columns currency and rate [default: those of `fen gl rates`].
     #[arg(long, value_name = "FILE")]
-    rates: PathBuf,
-    /// The bank's margin, in per cent.
-    #[arg(long, value_name = "PERCENT", default_value = "0", value_parser = parse_percent_ppm)]
-    margin: u128,
+    rates: Option<PathBuf>,
+    /// The bank's margin, in per cent [default: that of the rates, which is 0 in a file].
+    #[arg(long, value_name = "PERCENT", value_parser = parse_margin)]
+    margin: Option<u32>,
     /// An id for this exchange, which makes it safe to repeat [default: a new one, which is printed].
     #[arg(long, value_name = "ID", value_parser = parse_id_or_iban)]
     id: Option<u128>,
@@ -91,9 +90,9 @@ pub(super) struct CurrencyExchangeArguments {
 }
 
 /// Parses a percentage into parts per million.
-fn parse_percent_ppm(text: &str) -> Result<u128, ArgumentError> {
-    let parts = Money::parse(text, 4).map(Money::get).filter(|parts| *parts < PARTS_PER_MILLION);
-    parts.ok_or_else(|| ArgumentError::InvalidExchangeMargin { text: text.to_owned() })
+pub(super) fn parse_margin(text: &str) -> Result<u32, ArgumentError> {
+    fen_json::exchange::parse_margin(text)
+        .ok_or_else(|| ArgumentError::InvalidExchangeMargin { text: text.to_owned() })
 }
 
 /// Runs `fen gl positions`.
@@ -138,8 +137,8 @@ pub(super) fn show_currency_positions(arguments: &PositionsArguments, json: bool
 /// Runs `fen gl revalue`.
 pub(super) fn revalue_positions(arguments: &RevalueArguments, json: bool) -> Result<Exit, Failure> {
     let chart = arguments.charted.read()?;
-    let rates = arguments.charted.read_rates(&chart, &arguments.rates)?;
     let connection = arguments.charted.books.open()?;
+    let rates = arguments.charted.require_rates(&chart, arguments.rates.as_deref(), connection.as_ref())?;
     let revalued = plan_revaluation(connection.as_ref(), &chart, &rates, arguments.on)?;
     let posted = if arguments.preview {
         0
@@ -189,8 +188,8 @@ pub(super) fn run_currency_exchange(
     json: bool,
 ) -> Result<Exit, Failure> {
     let chart = arguments.charted.read()?;
-    let rates = arguments.charted.read_rates(&chart, &arguments.rates)?;
     let connection = arguments.charted.books.open()?;
+    let rates = arguments.charted.require_rates(&chart, arguments.rates.as_deref(), connection.as_ref())?;
     let [payer, payee] =
         [arguments.from, arguments.to].map(|id| order::require_account(connection.as_ref(), id));
     let (payer, payee) = (payer?, payee?);

@@ -148,6 +148,7 @@ acts! {
     ClosePeriod: NonMonetary,
     /// Last November is reopened.
     ReopenPeriod: NonMonetary,
+    SetExchangeRate: NonMonetary,
     /// The bank posts an entry with a value date in last December.
     EnterLate: NonMonetary,
     /// Anna confirms a receivable that she owes the shop.
@@ -668,6 +669,7 @@ fn expected_changes(operation: CustomerAction, condition: CustomerCondition) -> 
         | CustomerAction::RecordDecision
         | CustomerAction::WithdrawConsent
         | CustomerAction::ClosePeriod
+        | CustomerAction::SetExchangeRate
         | CustomerAction::ReopenPeriod => none,
     }
 }

@@ -90,6 +90,12 @@ impl KnownState {
             AgreementAction::Microfinance(action) => {
                 vec![microfinance_effect(action, order.account_id, ledger)]
             }
+            AgreementAction::SetExchangeRate { from, rate } => {
+                let new = crate::exchange::ExchangeRateResponse::from(&(*from, *rate));
+                let [sold, base] = [new.ledger, new.base_ledger].map(fen_terms::shown::currency);
+                let price = format!("{} {sold} = {} {base}, {} %", new.per, new.rate, new.margin);
+                vec![Effect::new(format!("{sold} {from}"), "", price)]
+            }
             AgreementAction::ReopenPeriod { from } => {
                 vec![Effect::new(format!("value dates from {from}"), "closed", "reopened")]
             }

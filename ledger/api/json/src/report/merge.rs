@@ -38,6 +38,9 @@ pub(super) const MERGE_BY_DECISION_MODEL: MergeStrategy = all_shards(merge_credi
 /// Takes the newest version of each product. Every shard has all products, except for a version that is still
 /// propagating.
 pub(super) const MERGE_KEEPING_NEWEST_VERSION: MergeStrategy = all_shards(keep_newest_versions);
+/// Takes the longest list. Every shard has all of it, except for entries that are still propagating.
+pub(super) const MERGE_KEEPING_LONGEST: MergeStrategy =
+    all_shards(|parts| Ok(parts.into_iter().max_by_key(Vec::len).unwrap_or_default()));
 /// Merges the shards' sorted pages of loans, and keeps as many as fit on one page.
 pub(super) const MERGE_BY_CURSOR: MergeStrategy =
     all_shards(|parts| merge_single_results(parts, WorkList::merge_shard_page));

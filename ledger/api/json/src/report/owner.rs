@@ -4,6 +4,7 @@ use super::models::ModelReport;
 use crate::agreement_reply::{AgreementsResponse, DepositProductResponse, DepositResponse};
 use crate::collections::{CollectionCase, PortfolioQuality, RollRates, VintageCurves, WorkList};
 use crate::decisions::DecisionResponse;
+use crate::exchange::{ExchangeQuoteResponse, ExchangeRateResponse};
 use crate::loan_queries::{LoanPreviewResponse, LoanQuoteResponse};
 use crate::loan_reply::{LoanResponse, LoanSummary};
 use crate::microfinance::{AccountSecurityResponse, LoanSecurityResponse, TakingsLoanResponse};
@@ -40,7 +41,7 @@ macro_rules! owners {
 }
 
 owners! {
-    AccountSecurityResponse, DepositProductResponse, ModelReport, ReceivableResponse:
+    AccountSecurityResponse, DepositProductResponse, ExchangeRateResponse, ModelReport, ReceivableResponse:
         |result| Some(ReportOwner::Ledger(result.ledger));
     AgreementsResponse, DecisionResponse, DepositResponse:
         |result| result.account_id.parse().ok().map(ReportOwner::Account);
@@ -48,5 +49,6 @@ owners! {
         |loan| loan.product_id.parse().ok().map(ReportOwner::LoanProduct);
     CollectionCase, LoanSecurityResponse, TakingsLoanResponse:
         |loan| Some(ReportOwner::LoanProduct(ProductNumber(loan.product_id.0)));
+    ExchangeQuoteResponse: |quote| Some(ReportOwner::Account(quote.account_id.0));
     PortfolioQuality, RollRates, VintageCurves, WorkList: |_| None;
 }

@@ -18,6 +18,7 @@ use crate::collections::{
     VintageCurves, WorkList, WorkListQuery,
 };
 use crate::decisions::DecisionResponse;
+use crate::exchange::{ExchangeQuoteResponse, ExchangeRateResponse};
 use crate::line::{open_line, read_ids};
 use crate::loan_queries::{
     LoanPreviewResponse, LoanQuoteResponse, PayoffQuoteRequest, ReschedulePreviewRequest,
@@ -29,6 +30,7 @@ use crate::receivables::ReceivableResponse;
 use crate::report_request::{ReportParameters, ReportRequest};
 use crate::values::Id;
 use crate::{FieldError, FieldPath, parse};
+use fen_book::exchange::QuoteRequest;
 use fen_book::{AccountId, Book, LoanNumber};
 use schemars::{JsonSchema, Schema, SchemaGenerator};
 use serde::Deserialize;
@@ -316,6 +318,18 @@ reports! {
     "lookup_deposit_products" "/v1/deposit-products" Product
     DepositProducts(no_parameters: ()) -> DepositProductResponse, MERGE_KEEPING_NEWEST_VERSION, |book| {
         convert_to_results(&book.deposit_products())
+    };
+
+    /// All exchange rates, by currency and date.
+    "get_exchange_rates" "/v1/exchange/rates" Product
+    ExchangeRates(no_parameters: ()) -> ExchangeRateResponse, MERGE_KEEPING_LONGEST, |book| {
+        convert_to_results(&book.exchange_rates().collect::<Vec<_>>())
+    };
+
+    /// What an amount from an account buys of another currency today.
+    "quote_exchange" "/v1/exchange/quote" Account
+    ExchangeQuote(request: QuoteRequest) -> ExchangeQuoteResponse, MERGE_SINGLE_ACCOUNT_RESULT, |book| {
+        vec![ExchangeQuoteResponse::from_book(book, request)]
     };
 
     /// Loans that need attention: past due, or restructured and under observation. Most overdue first, at

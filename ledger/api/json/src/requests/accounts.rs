@@ -7,11 +7,13 @@ use super::receivables::write_receivable_command;
 use super::{BankWide, OnAccount, Operation, Request};
 use crate::FieldError;
 use crate::command_fields::CommandFields;
-use crate::values::{Date, Id, List, Money, Named, text_field};
+use crate::exchange::{ExchangeRateResponse, parse_margin};
+use crate::values::{Date, Id, List, Money, Named, SignedMoney, text_field};
 use data_encoding::HEXLOWER;
 use fen_book::agreement::command::{AgreementAction, AgreementOperation, Correction, PositionValuation};
 use fen_book::customer::{CustomerRecord, CustomerState};
 use fen_book::deposit::sweep::Sweep;
+use fen_book::exchange::{ExchangeRate, RATE_DECIMALS};
 use fen_book::restriction::register::PARTIES_MAX;
 use fen_book::restriction::rule::{PAYEES_MAX, SpendingRule};
 use fen_book::{Amount, BusinessDate, LedgerCode};
@@ -42,11 +44,6 @@ impl Request<OnAccount> for CloseDeposit {
         Ok(account.with(AgreementAction::CloseDeposit))
     }
 }
-
-struct SignedMoney(i128);
-text_field!(SignedMoney, "signed_money", "a string such as \"-12\"", |text| {
-    text.parse().map_err(|_| format!("'{text}' is not a whole number of minor units"))
-});
 
 /// `value_on` is the new value date; see docs/deposits.md for `interest` and `tax`.
 #[derive(Deserialize, JsonSchema)]
@@ -261,6 +258,47 @@ impl Request<BankWide> for ReopenPeriod {
     }
 }
 
+struct Price(u128);
+text_field!(Price, "decimal", "a string such as \"7.1054\"", |text| {
+    let price = fen_terms::Money::parse(text, RATE_DECIMALS).map(fen_terms::Money::get);
+    price.ok_or_else(|| format!("'{text}' is not a number with at most {RATE_DECIMALS} decimal places"))
+});
+
+struct Margin(u32);
+text_field!(Margin, "decimal", "a string such as \"0.5\"", |text| {
+    parse_margin(text)
+        .ok_or_else(|| format!("'{text}' is not a percentage below 100 with at most four decimal places"))
+});
+
+#[derive(Deserialize, JsonSchema)]
+pub(super) struct SetExchangeRate {
+    /// The currency, as an ISO 4217 numeric code.
+    ledger: u32,
+    /// The bank's base currency, which is the same for all rates.
+    base_ledger: u32,
+    /// The first day on which the rate applies.
+    from: Date,
+    /// The price of `per` units in the base currency.
+    rate: Price,
+    /// Defaults to 1.
+    per: Option<u32>,
+    /// The part of what a customer pays that the bank keeps, in per cent; defaults to 0.
+    margin: Option<Margin>,
+}
+
+impl Request<BankWide> for SetExchangeRate {
+    fn build(self, bank: BankWide) -> Result<Operation, FieldError> {
+        let rate = ExchangeRate {
+            ledger: self.ledger.into(),
+            base_ledger: self.base_ledger.into(),
+            price: self.rate.0,
+            units: self.per.unwrap_or(1).into(),
+            margin_ppm: self.margin.map_or(0, |margin| margin.0),
+        };
+        Ok(bank.with(AgreementAction::SetExchangeRate { from: self.from.0, rate }))
+    }
+}
+
 /// Appends the fields of an applied operation for the change feed.
 pub(crate) fn write_agreement_fields(out: &mut CommandFields, order: &AgreementOperation, day: BusinessDate) {
     if let AgreementAction::Receivable(receivable) = &order.act {
@@ -304,6 +342,12 @@ pub(crate) fn write_agreement_fields(out: &mut CommandFields, order: &AgreementO
         AgreementAction::Microfinance(action) => write_microfinance_fields(out, action),
         AgreementAction::ClosePeriod { through, .. } => _ = out.text("through", through),
         AgreementAction::ReopenPeriod { from } => _ = out.text("from", from),
+        AgreementAction::SetExchangeRate { from, rate } => {
+            let ExchangeRateResponse { ledger, base_ledger, rate, per, margin, .. } =
+                (&(*from, *rate)).into();
+            out.value("ledger", ledger).value("base_ledger", base_ledger).text("from", from);
+            out.text("rate", rate).text("per", per).text("margin", margin);
+        }
         AgreementAction::Collections(order) => write_collection_command(out, order),
         AgreementAction::CloseDeposit
         | AgreementAction::SetRule(_)

@@ -1017,7 +1017,7 @@ help-fen-gl-close = 月末、季末或年末结账，此后不能再计入该期
         会计年度从一月开始，或从科目表中 `year_begins` 所写的月份开始；2026 指始于 2026 年的年度。
         写明首月和末月时长度不限。收入和支出转入未分配利润，在当前营业日期入账。
         可以安全地重复执行：届时结转上次以后补记的分录。外币损益并入外汇头寸，按 --rates 中各日汇率折算后转入未分配利润。
-        有外汇头寸时须指定 --rates：期末缺少的外汇重估会先行入账。余额方向异常的科目会列出。
+        有外汇头寸时须有汇率：期末缺少的外汇重估会先行入账。余额方向异常的科目会列出。
         退出码：0 已结账，1 不能结账。
     .arg-PERIOD = 期间，如 2026-11、2026-Q4、2026 或 2026-04..2027-03
     .arg-chart = { -file }
@@ -1025,7 +1025,7 @@ help-fen-gl-close = 月末、季末或年末结账，此后不能再计入该期
     .arg-data = { -data }
     .arg-endpoint = { -account-endpoint }
     .arg-certificates = { -account-certificates }
-    .arg-rates = 全年各日的汇率：CSV，含 currency、rate 和 date 列
+    .arg-rates = 全年各日的汇率：CSV，含 currency、rate 和 date 列 [默认：`fen gl rates` 存入的汇率]
     .arg-preview = 只显示将要入账的内容，不入账
 
 help-fen-gl-post = 录入有多行分录和摘要的手工记账凭证
@@ -1121,6 +1121,22 @@ help-fen-gl-positions = 查看本行各外币头寸及其成本
     .arg-endpoint = { -account-endpoint }
     .arg-certificates = { -account-certificates }
 
+help-fen-gl-rates = 将汇率存入账本，并列出各币种的最新汇率
+    .after-help =
+        示例：
+          fen gl rates rates.csv --margin 0.5 --data ./books
+          fen gl rates --data ./books
+
+        付款、重估和结账都使用这些汇率。每一行替换同一币种、同一日期的汇率，已结账的期间除外。可以安全地重复执行。
+        退出码：0 已完成，1 被拒绝。
+    .arg-FILE = CSV，含 currency、rate 和 date 列
+    .arg-margin = 按这些汇率兑换时的本行价差（%）
+    .arg-chart = { -file }
+    .arg-encoding = { -chart-encoding }
+    .arg-data = { -data }
+    .arg-endpoint = { -account-endpoint }
+    .arg-certificates = { -account-certificates }
+
 help-fen-gl-revalue = 按当日汇率重估全部外汇头寸，并将损益入账
     .after-help =
         示例：
@@ -1136,7 +1152,7 @@ help-fen-gl-revalue = 按当日汇率重估全部外汇头寸，并将损益入�
     .arg-data = { -data }
     .arg-endpoint = { -account-endpoint }
     .arg-certificates = { -account-certificates }
-    .arg-rates = 汇率：CSV，含 currency 和 rate 列
+    .arg-rates = 汇率：CSV，含 currency 和 rate 列 [默认：`fen gl rates` 存入的汇率]
     .arg-on = 按此已日结日子的日终重估，以补记分录入账：见 `fen gl adjust` [默认：营业日期]
     .arg-preview = 只显示将要入账的内容，不入账
 
@@ -1157,8 +1173,8 @@ help-fen-gl-exchange = 外币兑换：从一种币种的账户付到另一种币
     .arg-data = { -data }
     .arg-endpoint = { -account-endpoint }
     .arg-certificates = { -account-certificates }
-    .arg-rates = 汇率：CSV，含 currency 和 rate 列
-    .arg-margin = 本行价差（%）
+    .arg-rates = 汇率：CSV，含 currency 和 rate 列 [默认：`fen gl rates` 存入的汇率]
+    .arg-margin = 本行价差（%）[默认：汇率的价差；文件中的汇率为 0]
     .arg-id = 此笔兑换的编号；有了它，重复执行只兑换一次 [默认：新编号，兑换后显示]
     .arg-preview = 只显示兑换所得金额，不入账
 
@@ -1675,13 +1691,14 @@ help-fen-payment-create = 支付或预留全部分项；任一分项被拒绝则
     .after-help =
         示例：
           fen payment create --amount 30.00 --leg 1001:1002:90% --leg 1001:9:10% --reserve --reference order-17 --data ./books
-    .arg-leg = 付款账户、收款账户，以及金额或比例，如 1001:1002:27.00 或 1001:9:10%。每个分项写一次
+    .arg-leg = 付款账户、收款账户，以及金额或比例，如 1001:1002:27.00 或 1001:9:10%。每个分项写一次。兑换时在末尾加上以收款币种表示的报价金额：1001:1002:710.54:99.00
     .arg-amount = 总额；扣除其他分项后按比例分配
     .arg-reserve = 只预留金额
     .arg-hours = 多少小时后自动释放 [默认：不自动释放]
     .arg-reference = 自定的参考号，如订单号，可用于查找此付款
     .arg-description = 付款用途
     .arg-metadata = 自定的数据。每个名称写一次
+    .arg-condition = 仅当第一个付款账户（或 `account_id`）满足 `version`、`balance_min`、`balance_max`、`available_min` 或 `available_max` 时付款，如 available_min=50.00。每个名称写一次
     .arg-id = 编号；有了它，重复执行只生效一次 [默认：新编号，执行后显示]
     .arg-data = { -data }
     .arg-endpoint = { -account-endpoint }
@@ -1717,6 +1734,17 @@ help-fen-payment-refund = 退回全部或部分已付金额
     .arg-id = 编号；有了它，重复执行只生效一次 [默认：新编号，执行后显示]
     .arg-AMOUNT = 总额，按各分项的剩余金额比例分摊 [默认：全部剩余金额]
     .arg-legs = 不填总额时：每个分项各自的金额
+    .arg-data = { -data }
+    .arg-endpoint = { -account-endpoint }
+    .arg-certificates = { -account-certificates }
+
+help-fen-payment-quote = 显示一笔金额今天可兑换多少收款账户的币种
+    .after-help =
+        示例：
+          fen payment quote 1001 1002 710.54 --data ./books
+    .arg-FROM = { -gl-from }
+    .arg-TO = 收款账户，为另一种币种
+    .arg-AMOUNT = 金额，以付款账户的币种表示，如 250.00
     .arg-data = { -data }
     .arg-endpoint = { -account-endpoint }
     .arg-certificates = { -account-certificates }

@@ -261,6 +261,7 @@ term-call_group = 要求联保小组代偿
 term-write_off_takings_loan = 核销流水贷款
 term-allow_new_loans = 允许再次借款
 term-set_cover_policy = 设定担保抵减规则
+term-set_exchange_rate = 设定汇率
 term-confirm_receivable = 确认应收账款
 term-pass_receivable = 转付应收账款
 term-sell_receivable = 转让应收账款

@@ -93,6 +93,9 @@ impl Book {
                     self.close_accounting_period(*through, *valuation)
                 }
                 AgreementAction::ReopenPeriod { from } => self.reopen_accounting_period(*from),
+                AgreementAction::SetExchangeRate { from, rate } => {
+                    self.set_exchange_rate((*from, *rate), timestamp, context)
+                }
                 AgreementAction::Hold { reference, amount, released_by } => {
                     self.place_hold(operation.account_id, *reference, *amount, released_by)
                 }

@@ -51,6 +51,8 @@ pub enum OperationArea {
     Restrictions,
     /// Accounting periods.
     Periods,
+    /// Exchange rates.
+    Exchange,
     /// Collection cases of loans.
     Collections,
     /// Credit decisions and consents.

@@ -5,12 +5,14 @@
 //!
 //! ```text
 //! step             head            members
-//! pay              Details, if any Leg ...
-//! reserve          Details, if any Reservation ...
+//! pay              Details, if any Condition ..., Leg ...
+//! reserve          Details, if any Condition ..., Reservation ...
 //! capture          CaptureHead     Release ..., Capture ..., Remainder
 //! void             VoidHead        Void ...
 //! refund           RefundHead      Refund ...
 //! ```
+//! A leg that exchanges currencies pays the bank, and is followed by `Exchange` and `Proceeds`.
+//!
 //! A member's id is derived from the id that the caller gave the step. A head moves nothing, and its id is derived from the
 //! payment's and from the step's number. Two steps that were planned from the same history therefore cannot both be posted.
 //!
@@ -56,18 +58,42 @@ fen_terms::named! {
         Void = 9, "void";
         /// Returns a part of a leg.
         Refund = 10, "refund";
+        /// Checks one bound of a [condition](crate::condition).
+        Condition = 11, "condition";
+        /// Moves a value between the bank's accounts, for an exchange or its refund.
+        Exchange = 12, "exchange";
+        /// Pays the payee of an exchange.
+        Proceeds = 13, "proceeds";
+        /// Takes back a part of that.
+        ReturnedProceeds = 14, "returned_proceeds";
     }
 }
 
 impl Role {
     /// Returns whether the transfer only names its step, and moves nothing.
     pub const fn is_head(self) -> bool {
-        matches!(self, Self::Details | Self::CaptureHead | Self::VoidHead | Self::RefundHead)
+        matches!(
+            self,
+            Self::Details | Self::Condition | Self::CaptureHead | Self::VoidHead | Self::RefundHead
+        )
     }
 
     /// Returns whether the transfer has the amount of one leg.
     pub const fn has_leg(self) -> bool {
-        matches!(self, Self::Leg | Self::Reservation | Self::Capture | Self::Refund)
+        matches!(
+            self,
+            Self::Leg
+                | Self::Reservation
+                | Self::Capture
+                | Self::Refund
+                | Self::Proceeds
+                | Self::ReturnedProceeds
+        )
+    }
+
+    /// Returns whether the transfer returns money from a leg's payee or to its payer.
+    pub const fn is_refund(self) -> bool {
+        matches!(self, Self::Refund | Self::ReturnedProceeds)
     }
 }
 
@@ -108,10 +134,18 @@ pub fn payment_id_of(transfer: &Transfer) -> Option<TransferId> {
     Some(match role {
         Role::Reservation if transfer.pending_id.is_zero() => member_id(transfer.id, index),
         Role::Reservation => member_id(transfer.pending_id, index),
-        Role::Details | Role::CaptureHead | Role::VoidHead | Role::RefundHead => head_id(transfer.id, index),
-        Role::Leg | Role::Release | Role::Capture | Role::Remainder | Role::Void | Role::Refund => {
-            TransferId::new(transfer.user_data_128)
+        Role::Details | Role::Condition | Role::CaptureHead | Role::VoidHead | Role::RefundHead => {
+            head_id(transfer.id, index)
         }
+        Role::Leg
+        | Role::Release
+        | Role::Capture
+        | Role::Remainder
+        | Role::Void
+        | Role::Refund
+        | Role::Exchange
+        | Role::Proceeds
+        | Role::ReturnedProceeds => TransferId::new(transfer.user_data_128),
     })
 }
 

@@ -12,6 +12,7 @@ mod accepted;
 pub(crate) mod batch;
 mod chain_ends;
 pub mod clearing;
+pub mod condition;
 mod legacy;
 mod look_ahead;
 pub mod mark;

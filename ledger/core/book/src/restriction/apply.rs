@@ -7,6 +7,7 @@ use crate::bank_ids::bank_generated_transfer_id;
 use crate::context::CommandContext;
 use crate::customer::spending_change::SpendingChange;
 use crate::day_end_task::DayEndTask;
+use crate::exchange::position_account;
 use crate::home::{Home, Slots, customer_id_of, home};
 use crate::quantity::{AccountId, AccountSlot, Amount, Code, Timestamp, TransferId};
 use crate::restriction::RULE_REMAINDER_TRANSFER_CODE;
@@ -16,7 +17,7 @@ use crate::restriction::register::{
 use crate::restriction::rule::SpendingRule;
 use crate::status::agreement::AgreementStatus as Status;
 use crate::transfer::Transfer;
-use crate::voucher::{PositionValuation, position_account_id};
+use crate::voucher::PositionValuation;
 use fen_terms::Day;
 use sha2::{Digest, Sha256};
 use std::collections::BTreeMap;
@@ -184,7 +185,8 @@ impl Book {
             return Status::Exists;
         }
         // The existence of an account decides, and not its balance, so that all shards agree.
-        let has_position = |currency| self.accounts.slot_of(position_account_id(currency)).is_some();
+        let has_position =
+            |currency: u32| self.accounts.slot_of(position_account(currency.into()).id).is_some();
         if valuation == PositionValuation::Unchecked
             && self.behaviour().closes_periods_only_when_valued()
             && (1..=999).any(has_position)

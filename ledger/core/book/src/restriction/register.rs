@@ -6,6 +6,7 @@ use crate::cow::{CowMap, CowSet};
 use crate::customer::Customers;
 use crate::customer::spending_change::SpendingChange;
 use crate::error::RestoreError;
+use crate::exchange::ExchangeRate;
 use crate::layout;
 use crate::quantity::{AccountId, AccountSlot, Amount, Timestamp, TransferId};
 use fen_terms::Day;
@@ -120,6 +121,8 @@ pub struct AccountRestrictionRegister {
     pub(crate) cross_shard_remainders: BTreeMap<TransferId, SpendingRuleRemainderPayment>,
     /// The account and the reference of each hold that was released in full.
     pub(crate) released_holds: CowSet<(AccountSlot, u128)>,
+    /// The exchange rates, by the number of their currency and their first day.
+    pub(crate) exchange_rates: CowMap<(u32, Day), ExchangeRate>,
 }
 
 impl AccountRestrictionRegister {
@@ -188,6 +191,7 @@ impl AccountRestrictionRegister {
         !self.spending_timestamps.is_empty()
             || !self.cross_shard_remainders.is_empty()
             || !self.released_holds.is_empty()
+            || !self.exchange_rates.is_empty()
     }
 
     /// Writes the state that later releases added. Writes nothing if there is none, which matches the first
@@ -207,16 +211,19 @@ impl AccountRestrictionRegister {
         self.customers.write_extensions(writer);
         writer.put(&self.spending_timestamps);
         writer.put(&self.cross_shard_remainders);
-        let has_released_holds = !self.released_holds.is_empty();
-        if has_released_holds
+        let has_later_tables = !self.released_holds.is_empty() || !self.exchange_rates.is_empty();
+        if has_later_tables
             || self.cross_shard_remainders.values().any(|remainder| remainder.value_on.is_some())
         {
             for remainder in self.cross_shard_remainders.values() {
                 writer.put(&remainder.value_on);
             }
         }
-        if has_released_holds {
+        if has_later_tables {
             writer.put(&self.released_holds);
+        }
+        if !self.exchange_rates.is_empty() {
+            writer.put(&self.exchange_rates);
         }
     }
 
@@ -237,6 +244,9 @@ impl AccountRestrictionRegister {
         }
         if !reader.has_only_zeros() {
             self.released_holds = reader.get()?;
+        }
+        if !reader.has_only_zeros() {
+            self.exchange_rates = reader.get()?;
         }
         Some(())
     }

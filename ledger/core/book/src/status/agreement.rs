@@ -18,7 +18,7 @@ named! {
         IdMustNotBeIntMax = 20, "id_must_not_be_int_max";
         /// A product must have a currency.
         LedgerMustNotBeZero = 30, "ledger_must_not_be_zero";
-        /// A new version must keep the product's currency.
+        /// A new version must keep the product's currency, and a new exchange rate the bank's base currency.
         LedgerMustNotChange = 40, "ledger_must_not_change";
         /// An account already exists with the id of one of the product's control accounts.
         ControlAccountExists = 50, "control_account_exists";
@@ -130,6 +130,8 @@ named! {
         PromisedDateOutOfRange = 606, "promised_date_out_of_range";
         /// The loan is undrawn, repaid, sold, charged off or written off.
         LoanHasNothingToCollect = 607, "loan_has_nothing_to_collect";
+        /// A rate needs two different ISO 4217 currencies, a price, a number of units and a margin below 100 %.
+        ExchangeRateIsInvalid = 700, "exchange_rate_is_invalid";
         /// An identical operation was already applied.
         Exists = 200, "exists";
         /// The operation succeeded.

@@ -63,6 +63,7 @@ fn actions_for_agreement(operation: &AgreementAction) -> &'static [CustomerActio
         AgreementAction::WithdrawConsent { .. } => &[CustomerAction::WithdrawConsent],
         AgreementAction::ClosePeriod { .. } => &[CustomerAction::ClosePeriod],
         AgreementAction::ReopenPeriod { .. } => &[CustomerAction::ReopenPeriod],
+        AgreementAction::SetExchangeRate { .. } => &[CustomerAction::SetExchangeRate],
         AgreementAction::Receivable(order) => match &order.act {
             ReceivableAction::Confirm { .. } => &[CustomerAction::ConfirmClaim],
             ReceivableAction::Pass(_) => &[CustomerAction::TransferClaimPart],
@@ -183,6 +184,7 @@ pub(super) fn prerequisite_requests(operation: CustomerAction) -> Vec<String> {
         | CustomerAction::WithdrawConsent
         | CustomerAction::ClosePeriod
         | CustomerAction::ReopenPeriod
+        | CustomerAction::SetExchangeRate
         | CustomerAction::EnterLate
         | CustomerAction::ConfirmClaim => Vec::new(),
     }
@@ -321,6 +323,9 @@ pub(super) fn request_for(operation: CustomerAction) -> String {
         }
         CustomerAction::WithdrawConsent => r#"{"op":"withdraw_consent","account_id":"ANNA","consent":"9"}"#,
         CustomerAction::ClosePeriod => r#"{"op":"close_period","through":"2025-11-30"}"#,
+        CustomerAction::SetExchangeRate => {
+            r#"{"op":"set_exchange_rate","ledger":826,"base_ledger":156,"from":"2026-01-01","rate":"9.5"}"#
+        }
         CustomerAction::ReopenPeriod => r#"{"op":"reopen_period","from":"2025-11-30"}"#,
         CustomerAction::TransferClaimPart => {
             r#"{"op":"pass_receivable","id":"2000","receivable_id":"70","debtor_account_id":"MILL","from_account_id":"ANNA",

@@ -14,5 +14,6 @@ cli-payment-to = to
 cli-payment-amount = amount
 cli-payment-paid = paid
 cli-payment-refunded = refunded
+cli-payment-received = received
 cli-payment-capture = Capture
 cli-payment-refund = Refund

@@ -14,5 +14,6 @@ cli-payment-to = 收款账户
 cli-payment-amount = 金额
 cli-payment-paid = 已付
 cli-payment-refunded = 已退
+cli-payment-received = 兑换所得
 cli-payment-capture = 扣款
 cli-payment-refund = 退款

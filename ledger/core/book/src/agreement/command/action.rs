@@ -7,6 +7,7 @@ use crate::customer::CustomerRecord;
 use crate::decision::CreditDecision;
 use crate::deposit::sweep::Sweep;
 use crate::deposit::value_date::Correction;
+use crate::exchange::ExchangeRate;
 use crate::layout;
 use crate::microfinance::MicrofinanceAction;
 use crate::quantity::{AccountId, Amount, BusinessDate, TransferId};
@@ -104,6 +105,13 @@ pub enum AgreementAction {
     ReopenPeriod {
         /// The first day of the period.
         from: Day,
+    },
+    /// Adds or corrects an exchange rate bank-wide.
+    SetExchangeRate {
+        /// The first day on which it applies.
+        from: Day,
+        /// The rate.
+        rate: ExchangeRate,
     },
 }
 
@@ -323,6 +331,12 @@ macro_rules! with_agreement_rows {
         area: Microfinance, routing: AllShards,
         example: r#""product_id":1,"guarantee_weight":"100","collateral_weight":"50""#,
     }
+    /// Sets the price of a currency from a day on.
+    SetExchangeRate "set_exchange_rate" ManageProducts Always {
+        action: AgreementAction::SetExchangeRate { .. } => 0,
+        area: Exchange, routing: AllShards,
+        example: r#""ledger":840,"base_ledger":156,"from":"2026-03-02","rate":"7.1054""#,
+    }
 
     $($receivable_rows)* } } };
 }
@@ -358,6 +372,7 @@ impl AgreementAction {
             | Self::SetCustomer(_)
             | Self::ClosePeriod { .. }
             | Self::ReopenPeriod { .. }
+            | Self::SetExchangeRate { .. }
             | Self::Receivable(_) => None,
         }
     }
@@ -384,6 +399,7 @@ layout!(enum AgreementAction: u8 {
     12 => EndSweep,
     13 => Reactivate,
     14 => ValueTransfer { transfer_id, value_on, correction as Present },
+    15 => SetExchangeRate { from, rate },
     19 => ClosePeriod { through; valuation: PositionValuation::Checked },
     20 => Decide(decision),
     21 => WithdrawConsent { consent },

@@ -6,6 +6,7 @@ use crate::account::{Account, AccountFlags};
 use crate::bank_ids::Originator;
 use crate::context::CrossShardFacts;
 use crate::payment::clearing::is_clearing;
+use crate::payment::condition;
 use crate::payment::mark::{self, payments_account};
 use crate::payment::plan::PlanningView;
 use crate::payment::reversal::reversed_payment_id;
@@ -93,6 +94,10 @@ impl PlanningView<'_> {
         }
         let amount = amount_after_balancing(request, sides, self.context.cross_shard);
         let spending_kind = if is_head {
+            // An imported condition was met in the ledger that it comes from.
+            if condition::is_violated(transfer, sides.debit) && !request.has_flags(TransferFlags::IMPORTED) {
+                return request.reject_with(Status::ConditionNotMet);
+            }
             SpendingKind::Exempt(Timestamp::ZERO)
         } else {
             self.check_balances(request, sides, timestamp, amount)?
