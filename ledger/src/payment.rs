@@ -184,7 +184,7 @@ fen_terms::named! {
         ExceedsRefundableAmount = 9, "exceeds_refundable_amount";
         /// The payment has [`STEPS_MAX`] captures and refunds.
         TooManySteps = 10, "too_many_steps";
-        /// A condition is about a customer's account that the payment pays or is paid from. In a reservation, it is the payer's.
+        /// A condition is about a customer's account that the payment pays or is paid from. In a reservation or an exchange, it is the payer's.
         ConditionOnOtherAccount = 11, "condition_on_other_account";
         /// An exchange is paid at once, from a customer's account.
         ExchangeNeedsImmediatePayment = 12, "exchange_needs_immediate_payment";

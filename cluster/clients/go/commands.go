@@ -25,6 +25,7 @@ var requestIDCommands = map[string]bool{
 	"secure_by_group":        true,
 	"set_cover_policy":       true,
 	"set_customer":           true,
+	"set_exchange_rate":      true,
 	"set_group":              true,
 	"set_limits":             true,
 	"set_rule":               true,

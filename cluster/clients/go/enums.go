@@ -136,6 +136,7 @@ const (
 	AgreementStatusExistsWithDifferentPromise                      AgreementStatus = "exists_with_different_promise"
 	AgreementStatusPromisedDateOutOfRange                          AgreementStatus = "promised_date_out_of_range"
 	AgreementStatusLoanHasNothingToCollect                         AgreementStatus = "loan_has_nothing_to_collect"
+	AgreementStatusExchangeRateIsInvalid                           AgreementStatus = "exchange_rate_is_invalid"
 	AgreementStatusAmountNotInRange                                AgreementStatus = "amount_not_in_range"
 	AgreementStatusFeeExceedsAmount                                AgreementStatus = "fee_exceeds_amount"
 	AgreementStatusShareNotInRange                                 AgreementStatus = "share_not_in_range"
@@ -301,6 +302,7 @@ const (
 	AgreementStatusTakesBackAPart                                  AgreementStatus = "takes_back_a_part"
 	AgreementStatusTakesBackNothing                                AgreementStatus = "takes_back_nothing"
 	AgreementStatusTakesBackTheBanksOwn                            AgreementStatus = "takes_back_the_banks_own"
+	AgreementStatusConditionNotMet                                 AgreementStatus = "condition_not_met"
 	AgreementStatusExistsWithDifferentOp                           AgreementStatus = "exists_with_different_op"
 	AgreementStatusExistsWithDifferentLoanID                       AgreementStatus = "exists_with_different_loan_id"
 	AgreementStatusExistsWithDifferentProductID                    AgreementStatus = "exists_with_different_product_id"
@@ -1029,6 +1031,7 @@ const (
 	LoanStatusTakesBackAPart                                  LoanStatus = "takes_back_a_part"
 	LoanStatusTakesBackNothing                                LoanStatus = "takes_back_nothing"
 	LoanStatusTakesBackTheBanksOwn                            LoanStatus = "takes_back_the_banks_own"
+	LoanStatusConditionNotMet                                 LoanStatus = "condition_not_met"
 )
 
 // Error makes a status a target of errors.Is, which a *Refused with that status matches.
@@ -1172,6 +1175,7 @@ const (
 	PaymentStatusTakesBackAPart                                  PaymentStatus = "takes_back_a_part"
 	PaymentStatusTakesBackNothing                                PaymentStatus = "takes_back_nothing"
 	PaymentStatusTakesBackTheBanksOwn                            PaymentStatus = "takes_back_the_banks_own"
+	PaymentStatusConditionNotMet                                 PaymentStatus = "condition_not_met"
 	PaymentStatusCreated                                         PaymentStatus = "created"
 	PaymentStatusLegCountOutOfRange                              PaymentStatus = "leg_count_out_of_range"
 	PaymentStatusAmountMustNotBeZero                             PaymentStatus = "amount_must_not_be_zero"
@@ -1184,6 +1188,14 @@ const (
 	PaymentStatusExceedsReservedAmount                           PaymentStatus = "exceeds_reserved_amount"
 	PaymentStatusExceedsRefundableAmount                         PaymentStatus = "exceeds_refundable_amount"
 	PaymentStatusTooManySteps                                    PaymentStatus = "too_many_steps"
+	PaymentStatusConditionOnOtherAccount                         PaymentStatus = "condition_on_other_account"
+	PaymentStatusExchangeNeedsImmediatePayment                   PaymentStatus = "exchange_needs_immediate_payment"
+	PaymentStatusQuoteHasChanged                                 PaymentStatus = "quote_has_changed"
+	PaymentStatusExchangeRateNotFound                            PaymentStatus = "exchange_rate_not_found"
+	PaymentStatusExchangeRateIsStale                             PaymentStatus = "exchange_rate_is_stale"
+	PaymentStatusLedgersMustBeDifferent                          PaymentStatus = "ledgers_must_be_different"
+	PaymentStatusNothingWouldBeReceived                          PaymentStatus = "nothing_would_be_received"
+	PaymentStatusExchangeOverflows                               PaymentStatus = "exchange_overflows"
 )
 
 // Error makes a status a target of errors.Is, which a *Refused with that status matches.
@@ -1295,6 +1307,18 @@ const (
 	ProposalStatusDone      ProposalStatus = "done"
 	ProposalStatusRefused   ProposalStatus = "refused"
 	ProposalStatusWithdrawn ProposalStatus = "withdrawn"
+)
+
+type QuoteStatus string
+
+// The values of QuoteStatus.
+const (
+	QuoteStatusCreated                QuoteStatus = "created"
+	QuoteStatusExchangeRateNotFound   QuoteStatus = "exchange_rate_not_found"
+	QuoteStatusExchangeRateIsStale    QuoteStatus = "exchange_rate_is_stale"
+	QuoteStatusLedgersMustBeDifferent QuoteStatus = "ledgers_must_be_different"
+	QuoteStatusNothingWouldBeReceived QuoteStatus = "nothing_would_be_received"
+	QuoteStatusExchangeOverflows      QuoteStatus = "exchange_overflows"
 )
 
 type RatePer string
@@ -1498,6 +1522,7 @@ const (
 	TransferStatusTakesBackAPart                                  TransferStatus = "takes_back_a_part"
 	TransferStatusTakesBackNothing                                TransferStatus = "takes_back_nothing"
 	TransferStatusTakesBackTheBanksOwn                            TransferStatus = "takes_back_the_banks_own"
+	TransferStatusConditionNotMet                                 TransferStatus = "condition_not_met"
 	TransferStatusCreated                                         TransferStatus = "created"
 )
 

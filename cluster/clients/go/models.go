@@ -672,7 +672,7 @@ type CreatePaymentRequest struct {
 	// The idempotency key, and the payment's id.
 	ID Uint128 `json:"id"`
 
-	// Who pays whom, in one currency.
+	// Who pays whom. All payers have one currency.
 	Legs []NewLeg `json:"legs"`
 
 	// The total, which is required if a leg has a share.
@@ -683,6 +683,8 @@ type CreatePaymentRequest struct {
 
 	// The bank's code for the kind of payment; defaults to 1.
 	Code *int32 `json:"code,omitempty"`
+
+	Condition *PaymentCondition `json:"condition,omitempty"`
 
 	// What the payment is for. The statements of all parties show it.
 	Description *string `json:"description,omitempty"`
@@ -1118,6 +1120,47 @@ type ErrorCause struct {
 
 	// The number of the shard.
 	Shard *int64 `json:"shard,omitempty"`
+}
+
+// What an exchange yields at today's rates. Give `received` to a leg of a payment.
+type ExchangeQuote struct {
+	// `created`, or the reason why there is no quote. The other fields are then zero.
+	Status QuoteStatus `json:"status"`
+
+	AccountID Uint128 `json:"account_id"`
+
+	Ledger int64 `json:"ledger"`
+
+	Amount Uint128 `json:"amount"`
+
+	ToLedger int64 `json:"to_ledger"`
+
+	Received Uint128 `json:"received"`
+
+	BaseLedger int64 `json:"base_ledger"`
+
+	// The value of `received` in the base currency.
+	Value Uint128 `json:"value"`
+
+	// What the bank keeps, in the base currency.
+	Margin Uint128 `json:"margin"`
+}
+
+// The price of a currency from a day on.
+type ExchangeRate struct {
+	Ledger int64 `json:"ledger"`
+
+	BaseLedger int64 `json:"base_ledger"`
+
+	From Date `json:"from"`
+
+	// The price of `per` units in the base currency.
+	Rate Decimal `json:"rate"`
+
+	Per Decimal `json:"per"`
+
+	// In per cent.
+	Margin Decimal `json:"margin"`
 }
 
 // A fixed amount plus a percentage.
@@ -2380,6 +2423,9 @@ type NewLeg struct {
 
 	Amount *Uint128 `json:"amount,omitempty"`
 
+	// For a payee with another currency: the `received` of today's quote for this leg's amount.
+	Received *Uint128 `json:"received,omitempty"`
+
 	// A percentage of what the legs with an amount leave of the total. The shares add up to 100.
 	Share Decimal `json:"share,omitempty"`
 }
@@ -2571,6 +2617,25 @@ type Payment struct {
 	Refunds []PaymentPart `json:"refunds"`
 }
 
+// What must be true of an account just before the payment, which is otherwise rejected.
+type PaymentCondition struct {
+	// A customer's account in one of the legs; defaults to the first payer's.
+	AccountID *Uint128 `json:"account_id,omitempty"`
+
+	AvailableMax *BigAmount `json:"available_max,omitempty"`
+
+	// The lowest available balance: the balance less reserved debits.
+	AvailableMin *BigAmount `json:"available_min,omitempty"`
+
+	BalanceMax *BigAmount `json:"balance_max,omitempty"`
+
+	// The lowest balance: posted credits less posted debits.
+	BalanceMin *BigAmount `json:"balance_min,omitempty"`
+
+	// The `version` that a lookup of the account has returned.
+	Version *int64 `json:"version,omitempty"`
+}
+
 // The description of a payment.
 type PaymentDescription struct {
 	Text string `json:"text"`
@@ -2631,6 +2696,11 @@ type PaymentLeg struct {
 	Captured Uint128 `json:"captured"`
 
 	Refunded Uint128 `json:"refunded"`
+
+	// For an exchange: what the payee has received, before refunds.
+	Received *Uint128 `json:"received,omitempty"`
+
+	ReceivedLedger *int64 `json:"received_ledger,omitempty"`
 }
 
 // The payments with a reference, oldest first.
@@ -2747,6 +2817,9 @@ type Position struct {
 	Limit Uint128 `json:"limit"`
 
 	Pendings []Reservation `json:"pendings"`
+
+	// Changes with every amount that is posted, reserved or released; for a payment's `condition`.
+	Version int64 `json:"version"`
 }
 
 // Chains of pending transfers to post or void.
@@ -3253,6 +3326,18 @@ type QualityRow struct {
 
 	// The amount collected as a share of the amount due.
 	CollectionPercent Decimal `json:"collection_percent,omitempty"`
+}
+
+// The arguments of `quoteExchange`.
+type QuoteExchangeRequest struct {
+	// Required: the payer's account, whose currency is sold.
+	AccountID *Uint128 `json:"account_id,omitempty"`
+
+	// Required: the amount that it pays.
+	Amount *Uint128 `json:"amount,omitempty"`
+
+	// Required: the currency that is bought.
+	ToLedger *int64 `json:"to_ledger,omitempty"`
 }
 
 // The arguments of `quoteLoan`.
@@ -3883,6 +3968,33 @@ type SetCustomerRequest struct {
 
 	// The maximum payments per year.
 	YearMax *Uint128 `json:"year_max,omitempty"`
+}
+
+// The fields of `set_exchange_rate`.
+type SetExchangeRateRequest struct {
+	// The currency, as an ISO 4217 numeric code.
+	Ledger int64 `json:"ledger"`
+
+	// The bank's base currency, which is the same for all rates.
+	BaseLedger int64 `json:"base_ledger"`
+
+	// The first day on which the rate applies.
+	From Date `json:"from"`
+
+	// The price of `per` units in the base currency.
+	Rate Decimal `json:"rate"`
+
+	// Ignored.
+	AccountID *Uint128 `json:"account_id,omitempty"`
+
+	// Defaults to the business date.
+	EffectiveOn *Date `json:"effective_on,omitempty"`
+
+	// The part of what a customer pays that the bank keeps, in per cent; defaults to 0.
+	Margin Decimal `json:"margin,omitempty"`
+
+	// Defaults to 1.
+	Per *int64 `json:"per,omitempty"`
 }
 
 // The fields of `set_group`.

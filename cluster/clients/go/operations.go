@@ -333,6 +333,27 @@ func (client *Client) ValueTransfer(ctx context.Context, request ValueTransferRe
 	return write[AgreementOutcome](ctx, client, route, args)
 }
 
+// GetExchangeRates: All exchange rates, by currency and date.
+func (client *Client) GetExchangeRates(ctx context.Context) ([]ExchangeRate, error) {
+	route := route{method: "GET", path: "/v1/exchange/rates", result: "list"}
+	args := invocation{}
+	return read[[]ExchangeRate](ctx, client, route, args)
+}
+
+// QuoteExchange: What an amount from an account buys of another currency today.
+func (client *Client) QuoteExchange(ctx context.Context, request QuoteExchangeRequest) (ExchangeQuote, error) {
+	route := route{method: "GET", path: "/v1/exchange/quote", result: "body"}
+	args := invocation{request: request}
+	return read[ExchangeQuote](ctx, client, route, args)
+}
+
+// SetExchangeRate: Sets the price of a currency from a day on.
+func (client *Client) SetExchangeRate(ctx context.Context, request SetExchangeRateRequest, options ...WriteOption) (WriteResult[AgreementOutcome], error) {
+	route := route{method: "POST", path: "/v1/exchange/set_exchange_rate", result: "first", statuses: []string{"status"}, success: []string{"created", "exists"}, isNotIdempotent: true}
+	args := invocation{request: request, options: options}
+	return write[AgreementOutcome](ctx, client, route, args)
+}
+
 // GetGeneralLedger: Returns account totals by ledger and code over all shards, either now or at the end of a business date.
 func (client *Client) GetGeneralLedger(ctx context.Context, request GetGeneralLedgerRequest) (TrialBalance, error) {
 	route := route{method: "GET", path: "/v1/general-ledger", result: "body"}

@@ -101,10 +101,11 @@ fn check_legs(new: &NewPayment) -> Result<(), Rejected> {
     if exchanges().any(|leg| new.reserved_for.is_some() || home(leg.debit_account_id).slot().is_none()) {
         return Err(Rejection::ExchangeNeedsImmediatePayment.into());
     }
-    // The account's shard decides the chain, and a reservation needs the payer's to do so.
+    // The account's shard decides the chain, and a reservation needs the payer's to do so. A head has the payers' currency.
     let account = new.checked_account();
     let is_party = |leg: &Leg| {
-        leg.debit_account_id == account || (leg.credit_account_id == account && new.reserved_for.is_none())
+        let may_be_payee = new.reserved_for.is_none() && leg.received.is_none();
+        leg.debit_account_id == account || (leg.credit_account_id == account && may_be_payee)
     };
     if new.condition.heads().next().is_some()
         && !(home(account).slot().is_some() && new.legs.iter().any(is_party))

@@ -337,6 +337,7 @@ fn parse_line(line: &[u8], clock: ClockMode) -> Result<(&str, LineRequest<'_>), 
     if let (Cow::Owned(without_flag), is_preview) = take_preview_flag(text) {
         return match parse_line(without_flag.as_bytes(), clock)?.1 {
             LineRequest::Command(command) if !is_preview => Ok((text, LineRequest::Command(command))),
+            LineRequest::Command(ExecCommand::Payment(..)) => Ok((text, LineRequest::Preview)),
             LineRequest::Command(command) => {
                 PreviewLine::try_from(command).map(|_| (text, LineRequest::Preview))
             }

@@ -23,6 +23,7 @@ export const REQUEST_ID_COMMANDS: ReadonlySet<string> = new Set([
   "secure_by_group",
   "set_cover_policy",
   "set_customer",
+  "set_exchange_rate",
   "set_group",
   "set_limits",
   "set_rule",

@@ -116,6 +116,7 @@ export const AgreementStatus = {
   exists_with_different_promise: "exists_with_different_promise",
   promised_date_out_of_range: "promised_date_out_of_range",
   loan_has_nothing_to_collect: "loan_has_nothing_to_collect",
+  exchange_rate_is_invalid: "exchange_rate_is_invalid",
   amount_not_in_range: "amount_not_in_range",
   fee_exceeds_amount: "fee_exceeds_amount",
   share_not_in_range: "share_not_in_range",
@@ -281,6 +282,7 @@ export const AgreementStatus = {
   takes_back_a_part: "takes_back_a_part",
   takes_back_nothing: "takes_back_nothing",
   takes_back_the_banks_own: "takes_back_the_banks_own",
+  condition_not_met: "condition_not_met",
   exists_with_different_op: "exists_with_different_op",
   exists_with_different_loan_id: "exists_with_different_loan_id",
   exists_with_different_product_id: "exists_with_different_product_id",
@@ -915,6 +917,7 @@ export const LoanStatus = {
   takes_back_a_part: "takes_back_a_part",
   takes_back_nothing: "takes_back_nothing",
   takes_back_the_banks_own: "takes_back_the_banks_own",
+  condition_not_met: "condition_not_met",
 } as const;
 export type LoanStatus = (typeof LoanStatus)[keyof typeof LoanStatus];
 
@@ -1043,6 +1046,7 @@ export const PaymentStatus = {
   takes_back_a_part: "takes_back_a_part",
   takes_back_nothing: "takes_back_nothing",
   takes_back_the_banks_own: "takes_back_the_banks_own",
+  condition_not_met: "condition_not_met",
   created: "created",
   leg_count_out_of_range: "leg_count_out_of_range",
   amount_must_not_be_zero: "amount_must_not_be_zero",
@@ -1055,6 +1059,14 @@ export const PaymentStatus = {
   exceeds_reserved_amount: "exceeds_reserved_amount",
   exceeds_refundable_amount: "exceeds_refundable_amount",
   too_many_steps: "too_many_steps",
+  condition_on_other_account: "condition_on_other_account",
+  exchange_needs_immediate_payment: "exchange_needs_immediate_payment",
+  quote_has_changed: "quote_has_changed",
+  exchange_rate_not_found: "exchange_rate_not_found",
+  exchange_rate_is_stale: "exchange_rate_is_stale",
+  ledgers_must_be_different: "ledgers_must_be_different",
+  nothing_would_be_received: "nothing_would_be_received",
+  exchange_overflows: "exchange_overflows",
 } as const;
 export type PaymentStatus = (typeof PaymentStatus)[keyof typeof PaymentStatus];
 
@@ -1146,6 +1158,16 @@ export const ProposalStatus = {
   withdrawn: "withdrawn",
 } as const;
 export type ProposalStatus = (typeof ProposalStatus)[keyof typeof ProposalStatus];
+
+export const QuoteStatus = {
+  created: "created",
+  exchange_rate_not_found: "exchange_rate_not_found",
+  exchange_rate_is_stale: "exchange_rate_is_stale",
+  ledgers_must_be_different: "ledgers_must_be_different",
+  nothing_would_be_received: "nothing_would_be_received",
+  exchange_overflows: "exchange_overflows",
+} as const;
+export type QuoteStatus = (typeof QuoteStatus)[keyof typeof QuoteStatus];
 
 export const RatePer = {
   year: "year",
@@ -1325,6 +1347,7 @@ export const TransferStatus = {
   takes_back_a_part: "takes_back_a_part",
   takes_back_nothing: "takes_back_nothing",
   takes_back_the_banks_own: "takes_back_the_banks_own",
+  condition_not_met: "condition_not_met",
   created: "created",
 } as const;
 export type TransferStatus = (typeof TransferStatus)[keyof typeof TransferStatus];
@@ -1843,7 +1866,7 @@ export interface CreateCustomerRequest {
 export interface CreatePaymentRequest {
   /** The idempotency key, and the payment's id. */
   id: bigint;
-  /** Who pays whom, in one currency. */
+  /** Who pays whom. All payers have one currency. */
   legs: NewLeg[];
   /** The total, which is required if a leg has a share. */
   amount?: bigint;
@@ -1851,6 +1874,7 @@ export interface CreatePaymentRequest {
   capture?: boolean;
   /** The bank's code for the kind of payment; defaults to 1. */
   code?: number;
+  condition?: PaymentCondition;
   /** What the payment is for. The statements of all parties show it. */
   description?: string;
   /** The currency; defaults to that of the first payer's account, which then has to be read. */
@@ -2158,6 +2182,34 @@ export interface ErrorCause {
   proposal?: number;
   /** The number of the shard. */
   shard?: number;
+}
+
+/** What an exchange yields at today's rates. Give `received` to a leg of a payment. */
+export interface ExchangeQuote {
+  /** `created`, or the reason why there is no quote. The other fields are then zero. */
+  status: QuoteStatus;
+  account_id: bigint;
+  ledger: number;
+  amount: bigint;
+  to_ledger: number;
+  received: bigint;
+  base_ledger: number;
+  /** The value of `received` in the base currency. */
+  value: bigint;
+  /** What the bank keeps, in the base currency. */
+  margin: bigint;
+}
+
+/** The price of a currency from a day on. */
+export interface ExchangeRate {
+  ledger: number;
+  base_ledger: number;
+  from: IsoDate;
+  /** The price of `per` units in the base currency. */
+  rate: Decimal;
+  per: Decimal;
+  /** In per cent. */
+  margin: Decimal;
 }
 
 /** A fixed amount plus a percentage. */
@@ -3081,6 +3133,8 @@ export interface NewLeg {
   debit_account_id: bigint;
   credit_account_id: bigint;
   amount?: bigint;
+  /** For a payee with another currency: the `received` of today's quote for this leg's amount. */
+  received?: bigint;
   /** A percentage of what the legs with an amount leave of the total. The shares add up to 100. */
   share?: Decimal;
 }
@@ -3213,6 +3267,20 @@ export interface Payment {
   refunds: PaymentPart[];
 }
 
+/** What must be true of an account just before the payment, which is otherwise rejected. */
+export interface PaymentCondition {
+  /** A customer's account in one of the legs; defaults to the first payer's. */
+  account_id?: bigint;
+  available_max?: bigint;
+  /** The lowest available balance: the balance less reserved debits. */
+  available_min?: bigint;
+  balance_max?: bigint;
+  /** The lowest balance: posted credits less posted debits. */
+  balance_min?: bigint;
+  /** The `version` that a lookup of the account has returned. */
+  version?: number;
+}
+
 /** The description of a payment. */
 export interface PaymentDescription {
   text: string;
@@ -3254,6 +3322,9 @@ export interface PaymentLeg {
   /** What was paid or captured. */
   captured: bigint;
   refunded: bigint;
+  /** For an exchange: what the payee has received, before refunds. */
+  received: bigint | null;
+  received_ledger: number | null;
 }
 
 /** The payments with a reference, oldest first. */
@@ -3344,6 +3415,8 @@ export interface Position {
   account: Account;
   limit: bigint;
   pendings: Reservation[];
+  /** Changes with every amount that is posted, reserved or released; for a payment's `condition`. */
+  version: number;
 }
 
 /** Chains of pending transfers to post or void. */
@@ -3680,6 +3753,16 @@ export interface QualityRow {
   par_90_percent: Decimal | null;
   /** The amount collected as a share of the amount due. */
   collection_percent: Decimal | null;
+}
+
+/** The arguments of `quoteExchange`. */
+export interface QuoteExchangeRequest {
+  /** Required: the payer's account, whose currency is sold. */
+  account_id?: bigint;
+  /** Required: the amount that it pays. */
+  amount?: bigint;
+  /** Required: the currency that is bought. */
+  to_ledger?: number;
 }
 
 /** The arguments of `quoteLoan`. */
@@ -4156,6 +4239,26 @@ export interface SetCustomerRequest {
   state?: CustomerState;
   /** The maximum payments per year. */
   year_max?: bigint;
+}
+
+/** The fields of `set_exchange_rate`. */
+export interface SetExchangeRateRequest {
+  /** The currency, as an ISO 4217 numeric code. */
+  ledger: number;
+  /** The bank's base currency, which is the same for all rates. */
+  base_ledger: number;
+  /** The first day on which the rate applies. */
+  from: IsoDate;
+  /** The price of `per` units in the base currency. */
+  rate: Decimal;
+  /** Ignored. */
+  account_id?: bigint;
+  /** Defaults to the business date. */
+  effective_on?: IsoDate;
+  /** The part of what a customer pays that the bank keeps, in per cent; defaults to 0. */
+  margin?: Decimal;
+  /** Defaults to 1. */
+  per?: number;
 }
 
 /** The fields of `set_group`. */

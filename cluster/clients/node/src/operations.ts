@@ -389,6 +389,30 @@ export abstract class Operations {
     );
   }
 
+  /** All exchange rates, by currency and date. */
+  getExchangeRates(options: CallOptions = {}): Promise<models.ExchangeRate[]> {
+    return this.#calls.read(
+      { method: "GET", path: "/v1/exchange/rates", result: "list", response: "ExchangeRate[]" },
+      { options },
+    );
+  }
+
+  /** What an amount from an account buys of another currency today. */
+  quoteExchange(request: models.QuoteExchangeRequest = {}, options: CallOptions = {}): Promise<models.ExchangeQuote> {
+    return this.#calls.read(
+      { method: "GET", path: "/v1/exchange/quote", result: "body", request: "QuoteExchangeRequest", response: "ExchangeQuote" },
+      { request, options },
+    );
+  }
+
+  /** Sets the price of a currency from a day on. */
+  setExchangeRate(request: models.SetExchangeRateRequest, options: WriteOptions = {}): Promise<WriteResult<models.AgreementOutcome>> {
+    return this.#calls.write(
+      { method: "POST", path: "/v1/exchange/set_exchange_rate", result: "first", request: "SetExchangeRateRequest", response: "AgreementOutcome", statuses: ["status"], success: ["created", "exists"], isIdempotent: false },
+      { request, options },
+    );
+  }
+
   /** Returns account totals by ledger and code over all shards, either now or at the end of a business date. */
   getGeneralLedger(request: models.GetGeneralLedgerRequest = {}, options: CallOptions = {}): Promise<models.TrialBalance> {
     return this.#calls.read(

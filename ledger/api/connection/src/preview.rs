@@ -103,7 +103,7 @@ impl TryFrom<ExecCommand> for PreviewLine {
                 command.encoding_rejection().map_or(Ok(()), |status| Err(invalid(status.name())))?;
                 Body::Agreements(command.encode())
             }
-            ExecCommand::Payment(..) => unreachable!("a payment is planned before it is previewed"),
+            ExecCommand::Payment(..) => return Err(invalid("needs the payment's planned transfers")),
             ExecCommand::Report(_)
             | ExecCommand::LookupPayments(_)
             | ExecCommand::LookupProducts(_)

@@ -23,6 +23,7 @@ REQUEST_ID_COMMANDS = {
     "secure_by_group",
     "set_cover_policy",
     "set_customer",
+    "set_exchange_rate",
     "set_group",
     "set_limits",
     "set_rule",

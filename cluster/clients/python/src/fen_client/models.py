@@ -127,6 +127,7 @@ class AgreementStatus(OpenEnum):
     EXISTS_WITH_DIFFERENT_PROMISE = "exists_with_different_promise"
     PROMISED_DATE_OUT_OF_RANGE = "promised_date_out_of_range"
     LOAN_HAS_NOTHING_TO_COLLECT = "loan_has_nothing_to_collect"
+    EXCHANGE_RATE_IS_INVALID = "exchange_rate_is_invalid"
     AMOUNT_NOT_IN_RANGE = "amount_not_in_range"
     FEE_EXCEEDS_AMOUNT = "fee_exceeds_amount"
     SHARE_NOT_IN_RANGE = "share_not_in_range"
@@ -292,6 +293,7 @@ class AgreementStatus(OpenEnum):
     TAKES_BACK_A_PART = "takes_back_a_part"
     TAKES_BACK_NOTHING = "takes_back_nothing"
     TAKES_BACK_THE_BANKS_OWN = "takes_back_the_banks_own"
+    CONDITION_NOT_MET = "condition_not_met"
     EXISTS_WITH_DIFFERENT_OP = "exists_with_different_op"
     EXISTS_WITH_DIFFERENT_LOAN_ID = "exists_with_different_loan_id"
     EXISTS_WITH_DIFFERENT_PRODUCT_ID = "exists_with_different_product_id"
@@ -884,6 +886,7 @@ class LoanStatus(OpenEnum):
     TAKES_BACK_A_PART = "takes_back_a_part"
     TAKES_BACK_NOTHING = "takes_back_nothing"
     TAKES_BACK_THE_BANKS_OWN = "takes_back_the_banks_own"
+    CONDITION_NOT_MET = "condition_not_met"
 
 
 class MaturedOn(OpenEnum):
@@ -1007,6 +1010,7 @@ class PaymentStatus(OpenEnum):
     TAKES_BACK_A_PART = "takes_back_a_part"
     TAKES_BACK_NOTHING = "takes_back_nothing"
     TAKES_BACK_THE_BANKS_OWN = "takes_back_the_banks_own"
+    CONDITION_NOT_MET = "condition_not_met"
     CREATED = "created"
     LEG_COUNT_OUT_OF_RANGE = "leg_count_out_of_range"
     AMOUNT_MUST_NOT_BE_ZERO = "amount_must_not_be_zero"
@@ -1019,6 +1023,14 @@ class PaymentStatus(OpenEnum):
     EXCEEDS_RESERVED_AMOUNT = "exceeds_reserved_amount"
     EXCEEDS_REFUNDABLE_AMOUNT = "exceeds_refundable_amount"
     TOO_MANY_STEPS = "too_many_steps"
+    CONDITION_ON_OTHER_ACCOUNT = "condition_on_other_account"
+    EXCHANGE_NEEDS_IMMEDIATE_PAYMENT = "exchange_needs_immediate_payment"
+    QUOTE_HAS_CHANGED = "quote_has_changed"
+    EXCHANGE_RATE_NOT_FOUND = "exchange_rate_not_found"
+    EXCHANGE_RATE_IS_STALE = "exchange_rate_is_stale"
+    LEDGERS_MUST_BE_DIFFERENT = "ledgers_must_be_different"
+    NOTHING_WOULD_BE_RECEIVED = "nothing_would_be_received"
+    EXCHANGE_OVERFLOWS = "exchange_overflows"
 
 
 class PeriodUnit(OpenEnum):
@@ -1102,6 +1114,15 @@ class ProposalStatus(OpenEnum):
     DONE = "done"
     REFUSED = "refused"
     WITHDRAWN = "withdrawn"
+
+
+class QuoteStatus(OpenEnum):
+    CREATED = "created"
+    EXCHANGE_RATE_NOT_FOUND = "exchange_rate_not_found"
+    EXCHANGE_RATE_IS_STALE = "exchange_rate_is_stale"
+    LEDGERS_MUST_BE_DIFFERENT = "ledgers_must_be_different"
+    NOTHING_WOULD_BE_RECEIVED = "nothing_would_be_received"
+    EXCHANGE_OVERFLOWS = "exchange_overflows"
 
 
 class RatePer(OpenEnum):
@@ -1272,6 +1293,7 @@ class TransferStatus(OpenEnum):
     TAKES_BACK_A_PART = "takes_back_a_part"
     TAKES_BACK_NOTHING = "takes_back_nothing"
     TAKES_BACK_THE_BANKS_OWN = "takes_back_the_banks_own"
+    CONDITION_NOT_MET = "condition_not_met"
     CREATED = "created"
 
 
@@ -1833,13 +1855,14 @@ class CreatePaymentRequest:
     id: Id
     """The idempotency key, and the payment's id."""
     legs: list[NewLeg]
-    """Who pays whom, in one currency."""
+    """Who pays whom. All payers have one currency."""
     amount: Amount | None = None
     """The total, which is required if a leg has a share."""
     capture: bool | None = None
     """With false, the amount is only reserved until it is captured or voided; defaults to true."""
     code: int | None = None
     """The bank's code for the kind of payment; defaults to 1."""
+    condition: PaymentCondition | None = None
     description: str | None = None
     """What the payment is for. The statements of all parties show it."""
     ledger: int | None = None
@@ -2164,6 +2187,36 @@ class ErrorCause:
     """The id of the proposal."""
     shard: int | None = None
     """The number of the shard."""
+
+
+@dataclass(kw_only=True)
+class ExchangeQuote:
+    """What an exchange yields at today's rates. Give `received` to a leg of a payment."""
+    status: QuoteStatus
+    """`created`, or the reason why there is no quote. The other fields are then zero."""
+    account_id: Id
+    ledger: int
+    amount: Amount
+    to_ledger: int
+    received: Amount
+    base_ledger: int
+    value: Amount
+    """The value of `received` in the base currency."""
+    margin: Amount
+    """What the bank keeps, in the base currency."""
+
+
+@dataclass(kw_only=True)
+class ExchangeRate:
+    """The price of a currency from a day on."""
+    ledger: int
+    base_ledger: int
+    from_: datetime.date
+    rate: Decimal
+    """The price of `per` units in the base currency."""
+    per: Decimal
+    margin: Decimal
+    """In per cent."""
 
 
 @dataclass(kw_only=True)
@@ -3155,6 +3208,8 @@ class NewLeg:
     debit_account_id: Id
     credit_account_id: Id
     amount: Amount | None = None
+    received: Amount | None = None
+    """For a payee with another currency: the `received` of today's quote for this leg's amount."""
     share: Decimal | None = None
     """A percentage of what the legs with an amount leave of the total. The shares add up to 100."""
 
@@ -3295,6 +3350,21 @@ class Payment:
 
 
 @dataclass(kw_only=True)
+class PaymentCondition:
+    """What must be true of an account just before the payment, which is otherwise rejected."""
+    account_id: Id | None = None
+    """A customer's account in one of the legs; defaults to the first payer's."""
+    available_max: Amount | None = None
+    available_min: Amount | None = None
+    """The lowest available balance: the balance less reserved debits."""
+    balance_max: Amount | None = None
+    balance_min: Amount | None = None
+    """The lowest balance: posted credits less posted debits."""
+    version: int | None = None
+    """The `version` that a lookup of the account has returned."""
+
+
+@dataclass(kw_only=True)
 class PaymentDescription:
     """The description of a payment."""
     text: str
@@ -3339,6 +3409,9 @@ class PaymentLeg:
     captured: Amount
     """What was paid or captured."""
     refunded: Amount
+    received: Amount | None
+    """For an exchange: what the payee has received, before refunds."""
+    received_ledger: int | None
 
 
 @dataclass(kw_only=True)
@@ -3439,6 +3512,8 @@ class Position:
     account: Account
     limit: Amount
     pendings: list[Reservation]
+    version: int
+    """Changes with every amount that is posted, reserved or released; for a payment's `condition`."""
 
 
 @dataclass(kw_only=True)
@@ -3794,6 +3869,17 @@ class QualityRow:
     par_90_percent: Decimal | None
     collection_percent: Decimal | None
     """The amount collected as a share of the amount due."""
+
+
+@dataclass(kw_only=True)
+class QuoteExchangeRequest:
+    """The arguments of `quoteExchange`."""
+    account_id: Id | None = None
+    """Required: the payer's account, whose currency is sold."""
+    amount: Amount | None = None
+    """Required: the amount that it pays."""
+    to_ledger: int | None = None
+    """Required: the currency that is bought."""
 
 
 @dataclass(kw_only=True)
@@ -4300,6 +4386,27 @@ class SetCustomerRequest:
     state: CustomerState | None = None
     year_max: Amount | None = None
     """The maximum payments per year."""
+
+
+@dataclass(kw_only=True)
+class SetExchangeRateRequest:
+    """The fields of `set_exchange_rate`."""
+    ledger: int
+    """The currency, as an ISO 4217 numeric code."""
+    base_ledger: int
+    """The bank's base currency, which is the same for all rates."""
+    from_: datetime.date
+    """The first day on which the rate applies."""
+    rate: Decimal
+    """The price of `per` units in the base currency."""
+    account_id: Id | None = None
+    """Ignored."""
+    effective_on: datetime.date | None = None
+    """Defaults to the business date."""
+    margin: Decimal | None = None
+    """The part of what a customer pays that the bank keeps, in per cent; defaults to 0."""
+    per: int | None = None
+    """Defaults to 1."""
 
 
 @dataclass(kw_only=True)

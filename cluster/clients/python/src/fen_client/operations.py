@@ -1049,6 +1049,70 @@ class Operations(ABC):
         )
         return self._write(invocation, models.AgreementOutcome)
 
+    def get_exchange_rates(
+        self,
+    ) -> list[models.ExchangeRate]:
+        """All exchange rates, by currency and date."""
+        invocation = Invocation(
+            Route("GET", "/v1/exchange/rates", "list"),
+        )
+        return self._read(invocation, list[models.ExchangeRate])
+
+    def quote_exchange(
+        self,
+        *,
+        account_id: Id | None = None,
+        amount: Amount | None = None,
+        to_ledger: int | None = None,
+    ) -> models.ExchangeQuote:
+        """What an amount from an account buys of another currency today.
+
+        account_id: Required: the payer's account, whose currency is sold.
+        amount: Required: the amount that it pays.
+        to_ledger: Required: the currency that is bought.
+        """
+        invocation = Invocation(
+            Route("GET", "/v1/exchange/quote", "body"),
+            request=models.QuoteExchangeRequest(
+                account_id=account_id, amount=amount, to_ledger=to_ledger
+            ),
+        )
+        return self._read(invocation, models.ExchangeQuote)
+
+    def set_exchange_rate(
+        self,
+        *,
+        ledger: int,
+        base_ledger: int,
+        from_: datetime.date,
+        rate: Decimal,
+        account_id: Id | None = None,
+        effective_on: datetime.date | None = None,
+        margin: Decimal | None = None,
+        per: int | None = None,
+        reason: str | None = None,
+    ) -> WriteResult[models.AgreementOutcome]:
+        """Sets the price of a currency from a day on.
+
+        ledger: The currency, as an ISO 4217 numeric code.
+        base_ledger: The bank's base currency, which is the same for all rates.
+        from_: The first day on which the rate applies.
+        rate: The price of `per` units in the base currency.
+        account_id: Ignored.
+        effective_on: Defaults to the business date.
+        margin: The part of what a customer pays that the bank keeps, in per cent; defaults to 0.
+        per: Defaults to 1.
+        """
+        invocation = Invocation(
+            Route("POST", "/v1/exchange/set_exchange_rate", "first", ("status",), ("created", "exists",), is_idempotent=False),
+            request=models.SetExchangeRateRequest(
+                ledger=ledger, base_ledger=base_ledger, from_=from_, rate=rate, account_id=account_id,
+                effective_on=effective_on, margin=margin, per=per
+            ),
+            reason=reason,
+        )
+        return self._write(invocation, models.AgreementOutcome)
+
     def get_general_ledger(
         self,
         *,
@@ -2400,6 +2464,7 @@ class Operations(ABC):
         amount: Amount | None = None,
         capture: bool | None = None,
         code: int | None = None,
+        condition: models.PaymentCondition | None = None,
         description: str | None = None,
         ledger: int | None = None,
         metadata: dict[str, str] | None = None,
@@ -2410,7 +2475,7 @@ class Operations(ABC):
         """Pays or reserves one or more legs, all or none.
 
         id: The idempotency key, and the payment's id.
-        legs: Who pays whom, in one currency.
+        legs: Who pays whom. All payers have one currency.
         amount: The total, which is required if a leg has a share.
         capture: With false, the amount is only reserved until it is captured or voided; defaults to true.
         code: The bank's code for the kind of payment; defaults to 1.
@@ -2423,8 +2488,8 @@ class Operations(ABC):
         invocation = Invocation(
             Route("POST", "/v1/payments", "first", ("status",), ("created", "exists",)),
             request=models.CreatePaymentRequest(
-                id=id, legs=legs, amount=amount, capture=capture, code=code, description=description, ledger=ledger,
-                metadata=metadata, reference=reference, timeout=timeout
+                id=id, legs=legs, amount=amount, capture=capture, code=code, condition=condition, description=description,
+                ledger=ledger, metadata=metadata, reference=reference, timeout=timeout
             ),
             reason=reason,
         )

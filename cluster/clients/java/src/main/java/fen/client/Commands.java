@@ -27,6 +27,7 @@ final class Commands {
             "secure_by_group",
             "set_cover_policy",
             "set_customer",
+            "set_exchange_rate",
             "set_group",
             "set_limits",
             "set_rule",

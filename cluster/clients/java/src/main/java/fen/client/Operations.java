@@ -497,6 +497,35 @@ public abstract class Operations {
         return Invocation.write(() -> call.first(AgreementOutcome.class));
     }
 
+    /** All exchange rates, by currency and date. */
+    public List<ExchangeRate> getExchangeRates() {
+        Invocation call = new Invocation(transport, "GET", "/v1/exchange/rates");
+        return call.list(ExchangeRate.class);
+    }
+
+    /** What an amount from an account buys of another currency today. */
+    public ExchangeQuote quoteExchange() {
+        return quoteExchange(QuoteExchangeRequest.builder().build());
+    }
+
+    /** What an amount from an account buys of another currency today. */
+    public ExchangeQuote quoteExchange(QuoteExchangeRequest request) {
+        Invocation call = new Invocation(transport, "GET", "/v1/exchange/quote").request(request);
+        return call.body(ExchangeQuote.class);
+    }
+
+    /** Sets the price of a currency from a day on. */
+    public WriteResult<AgreementOutcome> setExchangeRate(SetExchangeRateRequest request) {
+        return setExchangeRate(request, null);
+    }
+
+    /** Sets the price of a currency from a day on. The approver and the audit log see <code>reason</code>. */
+    public WriteResult<AgreementOutcome> setExchangeRate(SetExchangeRateRequest request, String reason) {
+        Invocation call = new Invocation(transport, "POST", "/v1/exchange/set_exchange_rate").request(request).reason(reason).notIdempotent()
+                .statuses(List.of("status"), List.of("created", "exists"));
+        return Invocation.write(() -> call.first(AgreementOutcome.class));
+    }
+
     /** Returns account totals by ledger and code over all shards, either now or at the end of a business date. */
     public TrialBalance getGeneralLedger() {
         return getGeneralLedger(GetGeneralLedgerRequest.builder().build());

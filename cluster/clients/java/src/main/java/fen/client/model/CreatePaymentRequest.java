@@ -9,10 +9,11 @@ import java.util.Objects;
 /**
  * A payment with one or more legs, which are posted all or none.
  * @param id The idempotency key, and the payment's id.
- * @param legs Who pays whom, in one currency.
+ * @param legs Who pays whom. All payers have one currency.
  * @param amount The total, which is required if a leg has a share. May be null.
  * @param capture With false, the amount is only reserved until it is captured or voided; defaults to true. May be null.
  * @param code The bank's code for the kind of payment; defaults to 1. May be null.
+ * @param condition May be null.
  * @param description What the payment is for. The statements of all parties show it. May be null.
  * @param ledger The currency; defaults to that of the first payer's account, which then has to be read. May be null.
  * @param metadata The application's own texts by name. May be null.
@@ -25,6 +26,7 @@ public record CreatePaymentRequest(
         BigInteger amount,
         Boolean capture,
         Integer code,
+        PaymentCondition condition,
         String description,
         Long ledger,
         Map<String, String> metadata,
@@ -42,6 +44,7 @@ public record CreatePaymentRequest(
         private BigInteger amount;
         private Boolean capture;
         private Integer code;
+        private PaymentCondition condition;
         private String description;
         private Long ledger;
         private Map<String, String> metadata;
@@ -56,7 +59,7 @@ public record CreatePaymentRequest(
             return this;
         }
 
-        /** Who pays whom, in one currency. Required. */
+        /** Who pays whom. All payers have one currency. Required. */
         public Builder legs(List<NewLeg> value) {
             this.legs = value;
             return this;
@@ -77,6 +80,11 @@ public record CreatePaymentRequest(
         /** The bank's code for the kind of payment; defaults to 1. */
         public Builder code(int value) {
             this.code = value;
+            return this;
+        }
+
+        public Builder condition(PaymentCondition value) {
+            this.condition = value;
             return this;
         }
 
@@ -114,8 +122,8 @@ public record CreatePaymentRequest(
         public CreatePaymentRequest build() {
             Objects.requireNonNull(id, "id is required");
             Objects.requireNonNull(legs, "legs is required");
-            return new CreatePaymentRequest(id, legs, amount, capture, code, description, ledger, metadata, reference,
-                    timeout);
+            return new CreatePaymentRequest(id, legs, amount, capture, code, condition, description, ledger, metadata,
+                    reference, timeout);
         }
     }
 }

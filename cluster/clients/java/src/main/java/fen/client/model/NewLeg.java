@@ -9,12 +9,15 @@ import java.util.Objects;
 /**
  * What one account pays to another: an amount or a share.
  * @param amount May be null.
+ * @param received For a payee with another currency: the <code>received</code> of today's quote for this leg's amount. May
+ *     be null.
  * @param share A percentage of what the legs with an amount leave of the total. The shares add up to 100. May be null.
  */
 public record NewLeg(
         @Wire("debit_account_id") BigInteger debitAccountId,
         @Wire("credit_account_id") BigInteger creditAccountId,
         BigInteger amount,
+        BigInteger received,
         BigDecimal share) {
     /** Starts with no field set. */
     public static Builder builder() {
@@ -26,6 +29,7 @@ public record NewLeg(
         private BigInteger debitAccountId;
         private BigInteger creditAccountId;
         private BigInteger amount;
+        private BigInteger received;
         private BigDecimal share;
 
         private Builder() {}
@@ -47,6 +51,12 @@ public record NewLeg(
             return this;
         }
 
+        /** For a payee with another currency: the <code>received</code> of today's quote for this leg's amount. */
+        public Builder received(BigInteger value) {
+            this.received = value;
+            return this;
+        }
+
         /** A percentage of what the legs with an amount leave of the total. The shares add up to 100. */
         public Builder share(BigDecimal value) {
             this.share = value;
@@ -57,7 +67,7 @@ public record NewLeg(
         public NewLeg build() {
             Objects.requireNonNull(debitAccountId, "debitAccountId is required");
             Objects.requireNonNull(creditAccountId, "creditAccountId is required");
-            return new NewLeg(debitAccountId, creditAccountId, amount, share);
+            return new NewLeg(debitAccountId, creditAccountId, amount, received, share);
         }
     }
 }

@@ -7,11 +7,15 @@ import java.math.BigInteger;
 /**
  * A leg of a payment.
  * @param captured What was paid or captured.
+ * @param received For an exchange: what the payee has received, before refunds. May be null.
+ * @param receivedLedger May be null.
  */
 public record PaymentLeg(
         @Wire("debit_account_id") BigInteger debitAccountId,
         @Wire("credit_account_id") BigInteger creditAccountId,
         BigInteger amount,
         BigInteger captured,
-        BigInteger refunded) {
+        BigInteger refunded,
+        BigInteger received,
+        @Wire("received_ledger") Long receivedLedger) {
 }

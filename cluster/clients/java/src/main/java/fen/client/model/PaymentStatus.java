@@ -95,6 +95,7 @@ public enum PaymentStatus implements WireEnum {
     TAKES_BACK_A_PART("takes_back_a_part"),
     TAKES_BACK_NOTHING("takes_back_nothing"),
     TAKES_BACK_THE_BANKS_OWN("takes_back_the_banks_own"),
+    CONDITION_NOT_MET("condition_not_met"),
     CREATED("created"),
     LEG_COUNT_OUT_OF_RANGE("leg_count_out_of_range"),
     AMOUNT_MUST_NOT_BE_ZERO("amount_must_not_be_zero"),
@@ -107,6 +108,14 @@ public enum PaymentStatus implements WireEnum {
     EXCEEDS_RESERVED_AMOUNT("exceeds_reserved_amount"),
     EXCEEDS_REFUNDABLE_AMOUNT("exceeds_refundable_amount"),
     TOO_MANY_STEPS("too_many_steps"),
+    CONDITION_ON_OTHER_ACCOUNT("condition_on_other_account"),
+    EXCHANGE_NEEDS_IMMEDIATE_PAYMENT("exchange_needs_immediate_payment"),
+    QUOTE_HAS_CHANGED("quote_has_changed"),
+    EXCHANGE_RATE_NOT_FOUND("exchange_rate_not_found"),
+    EXCHANGE_RATE_IS_STALE("exchange_rate_is_stale"),
+    LEDGERS_MUST_BE_DIFFERENT("ledgers_must_be_different"),
+    NOTHING_WOULD_BE_RECEIVED("nothing_would_be_received"),
+    EXCHANGE_OVERFLOWS("exchange_overflows"),
     /** A value of a later release. */
     UNRECOGNIZED(null);
 

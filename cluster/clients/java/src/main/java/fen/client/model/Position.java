@@ -7,9 +7,11 @@ import java.util.List;
 
 /**
  * An account with its limit and its open pending transfers.
+ * @param version Changes with every amount that is posted, reserved or released; for a payment's <code>condition</code>.
  */
 public record Position(
         Account account,
         BigInteger limit,
-        List<Reservation> pendings) {
+        List<Reservation> pendings,
+        long version) {
 }

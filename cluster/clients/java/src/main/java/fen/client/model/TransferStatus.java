@@ -95,6 +95,7 @@ public enum TransferStatus implements WireEnum {
     TAKES_BACK_A_PART("takes_back_a_part"),
     TAKES_BACK_NOTHING("takes_back_nothing"),
     TAKES_BACK_THE_BANKS_OWN("takes_back_the_banks_own"),
+    CONDITION_NOT_MET("condition_not_met"),
     CREATED("created"),
     /** A value of a later release. */
     UNRECOGNIZED(null);
