@@ -128,7 +128,10 @@ fn read_currency_positions(
         [internal::position_account(*ledger).id, internal::fx_equivalent_account(*ledger, base_currency).id]
     });
     let accounts = books.accounts(ids.collect())?;
+    // A rate opens the accounts of a currency in which the bank may never deal.
+    let is_used = |account: &Option<Account>| posted_totals(account.as_ref()) != DebitsAndCredits::default();
     let pairs = ledgers.iter().zip(accounts.chunks(2));
+    let pairs = pairs.filter(|(ledger, pair)| others.contains(ledger) || pair.iter().any(is_used));
     let position = |(ledger, pair): (&u32, &[Option<Account>])| {
         Ok(CurrencyPosition {
             ledger: *ledger,

@@ -45,7 +45,11 @@ pub fn closing_rates(
     given: Option<ExchangeRates>,
 ) -> Result<Option<ExchangeRates>, AccountingError> {
     match (given, chart) {
-        (None, Some(chart)) => ExchangeRates::from_ledger(books, chart.currency),
+        (None, Some(chart)) => match ExchangeRates::from_ledger(books, chart.currency) {
+            // The ledger rejects a close that needs them.
+            Err(AccountingError::Ledger(error)) if error.code() == ErrorCode::PermissionDenied => Ok(None),
+            stored => stored,
+        },
         (given, _) => Ok(given),
     }
 }
