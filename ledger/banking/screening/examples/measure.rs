@@ -1,12 +1,14 @@
-//! Measures screening on real lists: `measure SEED ORDINARY_NAMES LIST...`.
+//! Measures screening on real lists: `measure SEED STEP ORDINARY_NAMES LIST...`.
 //!
-//! Screens seeded variations of every listed name, and the ordinary names, one in each line of that file. A
+//! Screens the ordinary names, one in each line of that file, and every listed name as published and in another word
+//! order. The other seeded variations are of every listed name if `STEP` is 1, and of a sample otherwise. A
 //! variation counts as stopped only if its own entry is among the hits. The figures go to standard output, and each
 //! miss and false alarm to standard error. Exits 1 if a name is missed as published or in another word order.
 
 use fastrand::Rng;
 use fen_screening::{SanctionsList, Screener, ScreeningOutcome, ScreeningResult};
 use std::error::Error;
+use std::num::NonZeroUsize;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
@@ -134,8 +136,8 @@ impl Tally {
 
 fn main() -> Result<ExitCode, Box<dyn Error>> {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
-    let [seed, ordinary_names, files @ ..] = &arguments[..] else {
-        return Err("usage: measure SEED ORDINARY_NAMES LIST...".into());
+    let [seed, step, ordinary_names, files @ ..] = &arguments[..] else {
+        return Err("usage: measure SEED STEP ORDINARY_NAMES LIST...".into());
     };
     let (mut random, mut lists) = (Rng::with_seed(seed.parse()?), Vec::new());
     for file in files {
@@ -155,12 +157,16 @@ fn main() -> Result<ExitCode, Box<dyn Error>> {
     tally.print("ordinary");
     for (index, (kind, vary)) in VARIATIONS.into_iter().enumerate() {
         let mut tallies = [Tally::default(), Tally::default()];
-        for entry in screener.lists().iter().flat_map(|list| &list.entries) {
+        let step = if index < 2 { 1 } else { step.parse::<NonZeroUsize>()?.get() };
+        for entry in screener.lists().iter().flat_map(|list| &list.entries).step_by(step) {
             for name in &entry.names {
                 let words = name.text.split_whitespace().map(str::to_owned).collect();
                 let Some(text) = vary(words, &mut random) else { continue };
                 let tally = &mut tallies[usize::from(name.is_weak_alias)];
-                if tally.screen(&screener, &text).hits.iter().any(|hit| hit.entry_id == entry.id) {
+                let ScreeningResult { outcome, hits } = tally.screen(&screener, &text);
+                // A name without letters goes to review without a hit.
+                let has_no_letters = hits.is_empty() && outcome != ScreeningOutcome::Clear;
+                if has_no_letters || hits.iter().any(|hit| hit.entry_id == entry.id) {
                     tally.stopped += 1;
                 } else {
                     eprintln!("{kind}\t{}\t{text}\t{}", name.is_weak_alias, name.text);

@@ -28,6 +28,8 @@ const JOINED_WORDS_PENALTY: u32 = 15;
 const JOINED_WORDS_SIMILARITY_MIN: u32 = 860;
 /// The length of the shortest field that cuts names: that of an ACH entry, less a final space.
 const FIELD_LENGTH_MIN: usize = 21;
+/// The lengths of the name fields of Fedwire and SWIFT MT, of SEPA and of ISO 20022.
+const FIELD_LENGTHS: [usize; 3] = [35, 70, 140];
 
 /// The two names of a comparison. In screening, the screened name comes first and the listed one second.
 pub(crate) type Names<'a> = [&'a PreparedName; 2];
@@ -58,11 +60,22 @@ pub(crate) fn may_be_cut(name: &PreparedName) -> bool {
     name.length >= FIELD_LENGTH_MIN
 }
 
+/// Returns whether a name is as long as a usual field, which may end with a space.
+pub(crate) fn fills_field(name: &PreparedName) -> bool {
+    FIELD_LENGTHS.iter().any(|length| (length - 1..=*length).contains(&name.length))
+}
+
+/// Returns whether a name fills a field with the first letters of another.
+pub(crate) fn is_cut_from([own, other]: Names<'_>) -> bool {
+    let mut letters = other.letters();
+    fills_field(own) && own.letters().all(|letter| letters.next() == Some(letter))
+}
+
 /// Returns the similarity of two terms by their spelling and their meaning, unless they are different words.
 pub(crate) fn term_similarity(one: &Term, other: &Term) -> Option<u32> {
-    let is_equal = one.spelling.text == other.spelling.text;
+    let is_equal = || one.spelling.text == other.spelling.text;
     if one.is_joined() && other.is_joined() {
-        return is_equal.then_some(IDENTICAL_WORD_SIMILARITY - JOINED_WORDS_PENALTY);
+        return is_equal().then_some(IDENTICAL_WORD_SIMILARITY - JOINED_WORDS_PENALTY);
     }
     let as_synonyms =
         one.synonym_group.filter(|_| one.synonym_group == other.synonym_group).map(|group| match group {
@@ -76,7 +89,7 @@ pub(crate) fn term_similarity(one: &Term, other: &Term) -> Option<u32> {
     };
     let as_spellings = one.spelling.similarity(&other.spelling, !(one.is_well_known && other.is_well_known));
     let similarity =
-        as_spellings.filter(|_| is_equal || !(is_number(one) || is_number(other))).max(as_synonyms)?;
+        as_spellings.filter(|_| is_equal() || !(is_number(one) || is_number(other))).max(as_synonyms)?;
     if one.is_joined() || other.is_joined() {
         return (similarity >= JOINED_WORDS_SIMILARITY_MIN).then(|| similarity - JOINED_WORDS_PENALTY);
     }
@@ -168,7 +181,11 @@ fn add_shortened_words(names: Names<'_>, side: usize, pairs: &mut Vec<Pair>) {
 fn possible_pairs(names: Names<'_>) -> Vec<Pair> {
     let mut pairs = Vec::new();
     for one in &names[0].terms {
-        for other in &names[1].terms {
+        let may_pair = |other: &&Term| {
+            one.spelling.sketch.may_resemble(&other.spelling.sketch)
+                || (one.synonym_group.is_some() && one.synonym_group == other.synonym_group)
+        };
+        for other in names[1].terms.iter().filter(may_pair) {
             if let Some(similarity) = term_similarity(one, other)
                 && (one.spelling.text == other.spelling.text || !is_chance_resemblance(names, [one, other]))
             {

@@ -112,10 +112,9 @@ const NAME_SUFFIXES: &str = "phd esq esquire dds dvm mba bsc msc obe mbe cbe qc 
 const NAME_PARTICLES: &str = "al el ul ad ar as ash az bin bint ibn ben binti van von de del der den da dos du la le di the of and \
                          und et y for no nr des das ter ten zu bt bte binte ed ud ur us ve dei della delle do en fur im imeni named after pour voor";
 
-/// Words after which a name field goes on with another party, a trade name or an address. Each is written without
+/// Words that set a name apart from another party, a trade name, an address or a purpose in the same field. Each is written without
 /// its spaces and punctuation: "co" is "c/o", and "ta" is "t/a".
-const FIELD_SEPARATORS: &str =
-    "co ta dba aka fka attn attention fbo fao obo ref via careof tradingas doingbusinessas formerly pobox";
+const FIELD_SEPARATORS: &str = "co ta dba aka fka attn attention fbo fao obo ref via careof tradingas doingbusinessas formerly pobox and und to from";
 
 /// Words that mark an organisation. Each group holds a word and its abbreviations, spellings and translations.
 const BUSINESS_WORDS: &str = include_str!("dictionary/business_words.txt");

@@ -3,14 +3,15 @@
 //! The index maps each key of a spelling to the listed terms that have it, and each term to the names in which it
 //! occurs. A search marks the words of both names that have a similar term in the other. An unmarked word can still
 //! be paired, as an initial, an abbreviation or a cut word, but only with a word that has the same first letter. A
-//! listed name is a candidate if that leaves little of one name's weight unexplained.
+//! listed name is a candidate if that leaves little of one name's weight unexplained, or if a field has cut the
+//! screened name from it.
 //!
 //! **Limit.** A name in which every telling word is abbreviated has no marked word, and is not found.
 
-use crate::alignment::{may_be_cut, term_similarity};
+use crate::alignment::{fills_field, is_cut_from, may_be_cut, term_similarity};
 use crate::dictionary::SynonymGroup;
-use crate::name::{PreparedName, Term, WordSet, positions};
-use crate::spelling::letter_bit;
+use crate::name::{PreparedName, Role, Term, WordSet, positions};
+use crate::spelling::{Sketch, letter_bit};
 
 type HashMap<K, V> = std::collections::HashMap<K, V, foldhash::fast::RandomState>;
 
@@ -33,6 +34,38 @@ fn keys(term: &Term) -> impl Iterator<Item = Key> {
 /// Returns the words that another spelling of a name is unlikely to leave out.
 fn telling_words(name: &PreparedName) -> WordSet {
     name.select(name.all_words(), |word| !word.role.is_filler() && !word.is_remark)
+}
+
+/// Returns the set of the first letters of some words.
+fn first_letters(name: &PreparedName, words: WordSet) -> u32 {
+    positions(words).fold(0, |set, at| set | letter_bit(name.words[at].first_letter))
+}
+
+/// What a screened name must have to cover all of a listed name.
+struct Outline {
+    /// The telling words that are no business words.
+    own_words: WordSet,
+    /// The business words, which may be abbreviated, and their first letters.
+    business_words: WordSet,
+    business_letters: u32,
+}
+
+impl Outline {
+    fn of(name: &PreparedName) -> Self {
+        let words = telling_words(name);
+        let business_words =
+            name.select(words, |word| matches!(word.role, Role::Business | Role::OptionalBusiness));
+        Self {
+            own_words: words & !business_words,
+            business_words,
+            business_letters: first_letters(name, business_words),
+        }
+    }
+
+    fn is_covered(&self, marked: WordSet, screened_letters: u32) -> bool {
+        self.own_words & !marked == 0
+            && (self.business_words & !marked == 0 || self.business_letters & !screened_letters == 0)
+    }
 }
 
 /// A word, or several joined words, that occurs in the lists.
@@ -68,9 +101,12 @@ impl NameSearchCache {
 /// The listed names, and the index of their terms.
 pub(crate) struct NameIndex {
     names: Vec<PreparedName>,
-    /// The [`telling_words`] of each name.
-    telling_words: Vec<WordSet>,
+    outlines: Vec<Outline>,
+    /// The positions of the names, in the alphabetical order of their letters.
+    sorted_names: Vec<usize>,
     terms: Vec<ListedTerm>,
+    /// The sketch of each term. Together they fit in the processor's cache, which the terms do not.
+    sketches: Vec<Sketch>,
     terms_by_key: HashMap<Key, Vec<usize>>,
     /// The terms that are single words.
     words_by_text: HashMap<String, Vec<usize>>,
@@ -99,8 +135,11 @@ impl NameIndex {
         }
         let mut sorted_words: Vec<usize> = words_by_text.values().flatten().copied().collect();
         sorted_words.sort_unstable_by_key(|number| &terms[*number].term.spelling.text);
-        let telling_words = names.iter().map(telling_words).collect();
-        Self { names, telling_words, terms, terms_by_key, words_by_text, sorted_words }
+        let outlines = names.iter().map(Outline::of).collect();
+        let mut sorted_names: Vec<usize> = (0..names.len()).collect();
+        sorted_names.sort_by_cached_key(|position| names[*position].letters().collect::<Vec<_>>());
+        let sketches = terms.iter().map(|listed| listed.term.spelling.sketch).collect();
+        Self { names, outlines, sorted_names, terms, sketches, terms_by_key, words_by_text, sorted_words }
     }
 
     pub(crate) fn name(&self, position: usize) -> &PreparedName {
@@ -108,8 +147,12 @@ impl NameIndex {
     }
 
     fn similar_terms(&self, term: &Term) -> Vec<usize> {
-        let mut found: Vec<usize> =
-            keys(term).filter_map(|key| self.terms_by_key.get(&key)).flatten().copied().collect();
+        let mut found: Vec<usize> = Vec::new();
+        for key in keys(term) {
+            found.extend(self.terms_by_key.get(&key).into_iter().flatten().filter(|number| {
+                matches!(key, Key::Meaning(_)) || term.spelling.sketch.may_resemble(&self.sketches[**number])
+            }));
+        }
         found.sort_unstable();
         found.dedup();
         found.retain(|number| term_similarity(term, &self.terms[*number].term).is_some());
@@ -198,33 +241,36 @@ impl NameIndex {
         mark(&short, 0, false);
         // Most marked names share only one frequent word, and are ruled out without being read.
         let weight_min = self.names.len().max(1).ilog2() * 4 / 5;
-        let own_words = telling_words(name);
+        let (own_words, letters) = (telling_words(name), first_letters(name, name.all_words()));
         marked.retain(|position| {
             let Marks { words, weight } = std::mem::take(&mut marks[*position]);
-            let is_covered = self.telling_words[*position] & !words[1] == 0
+            let is_covered = self.outlines[*position].is_covered(words[1], letters)
                 || (may_be_cut(name) && own_words & !words[0] == 0 && words[0].count_ones() > 1);
             (is_covered || weight >= weight_min) && may_match([name, &self.names[*position]], words)
         });
+        if fills_field(name) {
+            let first = self.sorted_names.partition_point(|at| self.names[*at].letters().lt(name.letters()));
+            marked.extend(
+                self.sorted_names[first..].iter().take_while(|at| is_cut_from([name, &self.names[**at]])),
+            );
+        }
         marked.sort_unstable();
+        marked.dedup();
         marked
     }
 }
 
 /// Returns whether most of one name's weight is marked, or can be paired by its first letter.
 fn may_match(names: [&PreparedName; 2], marks: [WordSet; 2]) -> bool {
-    let (mut first_letters, mut marked, mut unexplained) = ([0; 2], [0; 2], [0; 2]);
     let unmarked = [0, 1].map(|side| names[side].all_words() & !marks[side]);
-    for side in 0..2 {
-        first_letters[side] =
-            positions(unmarked[side]).fold(0, |set, at| set | letter_bit(names[side].words[at].first_letter));
-        marked[side] = names[side].weight(marks[side]);
-    }
-    let mut total = marked;
+    let letters = [0, 1].map(|side| first_letters(names[side], unmarked[side]));
+    let marked = [0, 1].map(|side| names[side].weight(marks[side]));
+    let (mut total, mut unexplained) = (marked, [0; 2]);
     for side in 0..2 {
         for word in positions(unmarked[side]).map(|at| &names[side].words[at]) {
             if !word.role.is_filler() && !word.is_remark {
                 total[side] += word.weight;
-                if first_letters[1 - side] & letter_bit(word.first_letter) == 0 {
+                if letters[1 - side] & letter_bit(word.first_letter) == 0 {
                     unexplained[side] += word.weight;
                 }
             }

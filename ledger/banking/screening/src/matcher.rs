@@ -8,7 +8,7 @@
 //! around a listed name cost little. And some name of a long list resembles any name by chance, so the loss is
 //! multiplied if the paired words are too common to single out one party.
 
-use crate::alignment::{Alignment, Names, may_be_cut};
+use crate::alignment::{Alignment, Names, fills_field, is_cut_from, may_be_cut};
 use crate::dictionary::{self, LegalForm};
 use crate::name::{PreparedName, Role, Word, WordSet, positions, word_set};
 use crate::spelling::IDENTICAL_WORD_SIMILARITY;
@@ -38,8 +38,6 @@ const MINOR_LOSS: u32 = 80;
 /// The loss for particles or a legal form that only one name has, for words that a field's length has cut off, and
 /// for words that a separator such as "c/o" sets apart.
 const SLIGHT_LOSS: u32 = 20;
-/// The lengths of the name fields of Fedwire and SWIFT MT, of SEPA and of ISO 20022.
-const FIELD_LENGTHS: [usize; 3] = [35, 70, 140];
 /// The bits by which the paired words must outweigh the size of the lists for a loss to count only once.
 const EVIDENCE_MARGIN: u32 = 8;
 /// The missing bits of evidence for which a loss counts once more.
@@ -164,7 +162,7 @@ impl<'a> Comparison<'a> {
     /// Returns whether the name `side` is as long as a field, or ends within a word.
     fn shows_cut(&self, side: usize) -> bool {
         let name = self.names[side];
-        FIELD_LENGTHS.iter().any(|length| (length - 1..=*length).contains(&name.length))
+        fills_field(name)
             || self
                 .alignment
                 .pairs
@@ -201,7 +199,9 @@ impl<'a> Comparison<'a> {
             || (end..field.words.len())
                 .any(|at| dictionary::canonical_business_word(field.text(at)) == Some("branch"));
         let unpaired = [self.unpaired[0] & word_set(start..end), self.unpaired[1]];
-        if is_start && is_end {
+        // An organisation's complete name ends with its legal form, or begins with it, so it needs no separator.
+        let is_complete = self.unpaired[1] == 0 && !self.names[1].legal_forms.is_empty();
+        if is_complete || (is_start && is_end) {
             return Some(self.loss_as_whole_names(unpaired, self.names[1].is_organisation) + SLIGHT_LOSS);
         }
         // Without a separator, the added words may belong to the name, and so contradict any that are missing.
@@ -254,8 +254,11 @@ pub(crate) fn screening_match(
             || (loss <= SLIGHT_LOSS && comparison.unpaired[1] == 0);
         is_enough.then(|| SCORE_MAX.saturating_sub(loss + loss * shortfall / SHORTFALL_PER_LOSS))
     };
+    // What is left of a name may be only its legal form, but nothing then tells it from the listed one.
+    let score_min = is_cut_from(names).then_some(SCORE_MAX - POSSIBLE_CUT_LOSS);
     let alignments = Alignment::candidates(names);
-    let scored = alignments.iter().filter_map(|alignment| Some((score(alignment)?, alignment)));
+    let scored =
+        alignments.iter().filter_map(|alignment| Some((score(alignment).max(score_min)?, alignment)));
     let (score, alignment) = scored.max_by_key(|(score, _)| *score)?;
     (score >= MATCH_SCORE_MIN).then(|| (score, alignment.explain(names)))
 }

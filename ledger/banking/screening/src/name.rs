@@ -311,6 +311,11 @@ impl PreparedName {
         &self.terms[position].spelling.text
     }
 
+    /// Returns the letters and digits of all words, in order.
+    pub(crate) fn letters(&self) -> impl Iterator<Item = u8> {
+        (0..self.words.len()).flat_map(|position| self.text(position).bytes())
+    }
+
     pub(crate) fn all_words(&self) -> WordSet {
         word_set(0..self.words.len())
     }

@@ -32,8 +32,10 @@ const SOUND_COST: usize = 20;
 const BROAD_SOUND_COST: usize = 30;
 /// The further cost of different skeletons, and again of different first consonants, which are rarely mistyped.
 const SKELETON_COST: usize = 50;
+/// The cost of an edit that changes the sound and the broad sound.
+const EDIT_COST: usize = SOUND_COST + BROAD_SOUND_COST;
 /// The cost of one typing error.
-const TYPO_COST: usize = SOUND_COST + BROAD_SOUND_COST + SKELETON_COST;
+const TYPO_COST: usize = EDIT_COST + SKELETON_COST;
 /// The lengths of the words, and of the skeletons, in which a letter may be wrong.
 const FUZZY_LENGTHS: std::ops::RangeInclusive<usize> = 4..=24;
 
@@ -87,6 +89,55 @@ const DIGRAPHS: [(&str, &str); 39] = [
     ("y", "i"),
 ];
 
+/// The letters that a text has at least once, in the lower half, and at least twice, in the upper.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+struct Letters(u64);
+
+impl Letters {
+    fn of(text: &str) -> Self {
+        let bits = text.bytes().map(|letter| u64::from(letter_bit(letter)));
+        Self(bits.fold(0, |set, bit| set | bit | (set & bit) << 32))
+    }
+
+    /// Returns a lower bound of the edit distance.
+    fn edits_min(self, other: Self) -> usize {
+        (self.0 & !other.0).count_ones().max((other.0 & !self.0).count_ones()) as usize
+    }
+}
+
+/// The features of a spelling that rule out most pairs of words without reading them.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) struct Sketch {
+    broad_letters: Letters,
+    text_letters: Letters,
+    /// A bit for each skeleton.
+    skeletons: u64,
+    sound_length: u8,
+    /// The highest cost that the word's length allows.
+    cost_max: u8,
+    lacks_vowels: bool,
+    is_joined: bool,
+}
+
+impl Sketch {
+    /// Returns `false` only if the words are not similar. Two joined terms are similar only if they are equal.
+    pub(crate) fn may_resemble(&self, other: &Self) -> bool {
+        let shares_skeleton = self.skeletons & other.skeletons != 0;
+        if self.text_letters == other.text_letters || (self.is_joined && other.is_joined) {
+            return self.text_letters == other.text_letters;
+        }
+        if self.lacks_vowels || other.lacks_vowels {
+            return shares_skeleton;
+        }
+        let edits_min = self.broad_letters.edits_min(other.broad_letters);
+        let cost_min = edits_min * EDIT_COST + if shares_skeleton { 0 } else { SKELETON_COST };
+        edits_min <= 2
+            && self.sound_length.abs_diff(other.sound_length) <= 3
+            && (cost_min <= self.cost_max.max(other.cost_max).into()
+                || self.text_letters.edits_min(other.text_letters) <= 1)
+    }
+}
+
 /// A word, prepared for comparison.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct Spelling {
@@ -98,8 +149,7 @@ pub(crate) struct Spelling {
     pub(crate) is_pinyin: bool,
     pub(crate) sound: String,
     broad_sound: String,
-    /// The set of the broad sound's letters, which rules out most pairs of words cheaply.
-    letters: u32,
+    pub(crate) sketch: Sketch,
     /// The hashes of the skeletons of all the word's pronunciations, followed by the other keys.
     keys: Vec<u64>,
     skeleton_count: usize,
@@ -271,6 +321,7 @@ impl Spelling {
         keys.sort_unstable();
         keys.dedup();
         let skeleton_count = keys.len();
+        let skeletons = keys.iter().fold(0, |bits, key| bits | 1 << (key % 64));
         if !is_joined {
             fuzzy_keys.extend(hashes_without_one_letter(text.as_bytes()));
         }
@@ -278,9 +329,26 @@ impl Spelling {
         fuzzy_keys.sort_unstable();
         fuzzy_keys.dedup();
         keys.append(&mut fuzzy_keys);
-        let letters = broad_sound.bytes().fold(0, |set, letter| set | letter_bit(letter));
+        let cost_max = match text.len() {
+            0..=3 => SOUND_COST,
+            4..=5 => TYPO_COST,
+            6..=8 => TYPO_COST + SOUND_COST,
+            _ => TYPO_COST + SOUND_COST + SKELETON_COST,
+        };
+        let [sound_length, cost_max] =
+            [sound.len(), cost_max].map(|number| u8::try_from(number).unwrap_or(u8::MAX));
+        let (broad_letters, text_letters) = (Letters::of(&broad_sound), Letters::of(&text));
+        let sketch = Sketch {
+            broad_letters,
+            text_letters,
+            skeletons,
+            sound_length,
+            cost_max,
+            lacks_vowels,
+            is_joined,
+        };
         let is_pinyin = !lacks_vowels && is_pinyin(&text);
-        Self { text, lacks_vowels, is_pinyin, sound, broad_sound, letters, keys, skeleton_count }
+        Self { text, lacks_vowels, is_pinyin, sound, broad_sound, sketch, keys, skeleton_count }
     }
 
     /// Returns the index keys of this word. Similar words share at least one.
@@ -289,34 +357,38 @@ impl Spelling {
     }
 
     fn shares_skeleton(&self, other: &Self) -> bool {
-        self.keys[..self.skeleton_count].iter().any(|key| other.keys[..other.skeleton_count].contains(key))
+        self.sketch.skeletons & other.sketch.skeletons != 0
+            && self.keys[..self.skeleton_count]
+                .iter()
+                .any(|key| other.keys[..other.skeleton_count].contains(key))
     }
 
     /// Returns the cost of the differences between two words, unless it exceeds `cost_max`.
     fn distance(&self, other: &Self, cost_max: usize) -> Option<usize> {
-        let edits_min =
-            (self.letters & !other.letters).count_ones().max((other.letters & !self.letters).count_ones());
-        if edits_min > 2
-            || edits_min as usize * (SOUND_COST + BROAD_SOUND_COST) > cost_max
-            || self.sound.len().abs_diff(other.sound.len()) > 3
-        {
+        let edits_min = self.sketch.broad_letters.edits_min(other.sketch.broad_letters);
+        if edits_min * EDIT_COST > cost_max {
             return None;
         }
+        // One wrong letter can break up a digraph, and so change two sounds.
+        let is_one_letter_wrong = || {
+            self.sketch.text_letters.edits_min(other.sketch.text_letters) <= 1
+                && osa_distance(&self.text, &other.text) == 1
+        };
         let mut skeleton_cost = 0;
         if !self.shares_skeleton(other) {
+            let is_swap = edits_min == 0 && self.text.len() == other.text.len();
+            skeleton_cost = SKELETON_COST * usize::from(!is_swap);
             if cost_max < TYPO_COST || !self.keys.iter().any(|key| other.keys.contains(key)) {
                 return None;
             }
             let is_first_wrong =
                 self.text[..1] != other.text[..1] && self.broad_sound.get(..1) != other.broad_sound.get(..1);
-            let is_swap = self.letters == other.letters && self.text.len() == other.text.len();
-            skeleton_cost = SKELETON_COST * (usize::from(!is_swap) + usize::from(is_first_wrong));
+            skeleton_cost += SKELETON_COST * usize::from(is_first_wrong);
         }
         let broad_edits = osa_distance(&self.broad_sound, &other.broad_sound);
-        // One wrong letter can break up a digraph, and so change two sounds.
-        let cost = if broad_edits > 1 && osa_distance(&self.text, &other.text) == 1 {
-            SOUND_COST + BROAD_SOUND_COST + skeleton_cost
-        } else if (SOUND_COST + BROAD_SOUND_COST) * broad_edits + skeleton_cost <= cost_max {
+        let cost = if broad_edits > 1 && is_one_letter_wrong() {
+            EDIT_COST + skeleton_cost
+        } else if EDIT_COST * broad_edits + skeleton_cost <= cost_max {
             SOUND_COST * osa_distance(&self.sound, &other.sound)
                 + BROAD_SOUND_COST * broad_edits
                 + skeleton_cost
@@ -328,6 +400,9 @@ impl Spelling {
 
     /// Returns the similarity of two words, up to [`IDENTICAL_WORD_SIMILARITY`], or `None` if they are different words.
     pub(crate) fn similarity(&self, other: &Self, may_be_mistyped: bool) -> Option<u32> {
+        if !self.sketch.may_resemble(&other.sketch) {
+            return None;
+        }
         if self.text == other.text && self.lacks_vowels == other.lacks_vowels {
             return Some(IDENTICAL_WORD_SIMILARITY);
         }
@@ -344,13 +419,8 @@ impl Spelling {
             return None;
         }
         let length = self.sound.len().max(other.sound.len());
-        let cost_max = match self.text.len().max(other.text.len()) {
-            _ if !may_be_mistyped => SOUND_COST,
-            0..=3 => SOUND_COST,
-            4..=5 => TYPO_COST,
-            6..=8 => TYPO_COST + SOUND_COST,
-            _ => TYPO_COST + SOUND_COST + SKELETON_COST,
-        };
+        let cost_max =
+            if may_be_mistyped { self.sketch.cost_max.max(other.sketch.cost_max).into() } else { SOUND_COST };
         let loss = u32::try_from(self.distance(other, cost_max)? * 14 / length).ok()?;
         (!differ_in_gender(&self.text, &other.text)).then(|| SAME_SOUND_SIMILARITY.saturating_sub(loss))
     }

@@ -264,6 +264,26 @@ fn listed_name_with_added_words_is_stopped() {
     assert_eq!(verify_payee("Boris Vetrov c/o Alpen Treuhand AG", "Boris Vetrov"), PayeeMatch::NoMatch);
 }
 
+/// Among thousands of entries, a short word and a legal form are little evidence.
+#[test]
+fn variations_with_little_evidence_are_stopped_in_a_long_list() {
+    let others = (0..4_000).map(|number| format!("Limited Liability Company Shipping {number}\n"));
+    let list = format!(
+        "name\nLimited Liability Company Trading Port Kovrel\nTVK Shipping\nLLC Orla\nZornika\n{}",
+        others.collect::<Vec<_>>().concat()
+    );
+    assert_screening(
+        &list,
+        &[
+            "LIMITED LIABILITY COMPANY TRADING P",
+            "TVK SHPG",
+            "LLC Orla Rotterdam",
+            "Zornika and Anna Lindqvist",
+        ],
+        &["LIMITED LIABILITY COMPANY TRADING Q", "TVK Bakery", "Orla Finch"],
+    );
+}
+
 #[test]
 fn words_that_many_listed_parties_share_are_weak_evidence() {
     let list = |count: usize| {
