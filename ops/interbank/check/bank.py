@@ -258,7 +258,13 @@ roles = ["payments", "compliance"]
             "end_to_end_id": order_id,
             "amount": f"{cents // 100}.{cents % 100:02}",
             "debtor": {"account": self.number(account)},
-            "creditor": {"name": "Åsa Öberg & Söhne", "account": creditor_account, "bank": self.scheme.other_bank},
+            "creditor": {
+                "name": "Åsa Öberg & Söhne",
+                "account": creditor_account,
+                "bank": self.scheme.other_bank,
+                "country": "SE",
+                "address_parts": {"postcode": "211 19", "town": "Malmö", "region": "Skåne"},
+            },
             "remittance": f"invoice <{order_id}>",
         }
 

@@ -141,6 +141,8 @@ class Run:
             problems += runner.verify() + runner.reconcile(self.pump)
             if self.arguments.iso20022:
                 problems += schemas.validate(self.arguments.iso20022 / "xsd", runner.from_bank, self.validated)
+            if self.arguments.fednow_schemas and runner.bank.scheme.is_fednow:
+                problems += schemas.validate(self.arguments.fednow_schemas, runner.from_bank, self.validated)
             runner.from_bank.clear()
         return problems
 
@@ -166,6 +168,7 @@ def parse_arguments() -> argparse.Namespace:
     parser.add_argument("--fen", type=Path, required=True, help="the program fen")
     parser.add_argument("--program", type=Path, help="the program fen-interbank (default: next to fen)")
     parser.add_argument("--iso20022", type=Path, metavar="DIRECTORY", help="validate messages against DIRECTORY/xsd")
+    parser.add_argument("--fednow-schemas", type=Path, metavar="DIRECTORY", help="validate FedNow messages against these too")
     parser.add_argument("--seeds", type=int, default=12, help="how many seeds to run (default: 12)")
     parser.add_argument("--from", dest="first", type=int, default=1, help="the first seed (default: 1)")
     parser.add_argument(

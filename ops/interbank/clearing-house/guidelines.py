@@ -1,7 +1,7 @@
 """What the schemes demand of a bank's messages beyond ISO's schemas.
 
-The FedNow rules are taken from the Federal Reserve's sample messages and Operating Procedures 2.1. The SEPA rules are taken
-from others' summaries of the EPC's implementation guidelines.
+The FedNow rules are taken from the Federal Reserve's schemas, sample messages and Operating Procedures 2.1. The SEPA rules
+are taken from others' summaries of the EPC's implementation guidelines.
 """
 
 from __future__ import annotations
@@ -60,8 +60,6 @@ SEPA: Rules = {
     "pacs.008": {
         "GrpHdr": f"{SEPA_SETTLEMENT} TtlIntrBkSttlmAmt",
         "CdtTrfTxInf": f"PmtId/TxId {SEPA_TYPE} ChrgBr=SLEV Dbtr/Nm DbtrAcct/Id/IBAN Cdtr/Nm CdtrAcct/Id/IBAN",
-        "CdtTrfTxInf/Dbtr/PstlAdr?": "TwnNm Ctry",
-        "CdtTrfTxInf/Cdtr/PstlAdr?": "TwnNm Ctry",
     },
     "pacs.002": {
         "OrgnlGrpInfAndSts": "OrgnlMsgId OrgnlMsgNmId",
@@ -71,6 +69,7 @@ SEPA: Rules = {
     "pacs.004": {
         "GrpHdr": f"{SEPA_SETTLEMENT} TtlRtrdIntrBkSttlmAmt",
         "TxInf": f"RtrId OrgnlIntrBkSttlmAmt RtrRsnInf/{ORIGINATOR} {SEPA_COPY}",
+        "TxInf/RtrRsnInf": "Rsn/Cd=AC01|AC04|AC06|AG01|AG02|AM05|BE04|CNOR|ERIN|FOCR|MD07|MS02|MS03|RC01|RR01|RR02|RR03|RR04",
     },
     "pacs.028": {".": ORIGINAL, "TxInf": f"StsReqId {SEPA_STATUS}"},
     "camt.056": {"Undrlyg/TxInf": f"CxlId CxlRsnInf/{ORIGINATOR} CxlRsnInf/Rsn/Cd=DUPL|TECH|FRAD|CUST|AM09|AC03 {SEPA_COPY}"},
@@ -79,6 +78,7 @@ SEPA: Rules = {
     },
 }
 SEPA_INSTANT_REJECTIONS = re.compile(r"AB0[5-9]|AB10|AC0[146]|AG0[129]|AG1[01]|AM05|AM23|BE04|[CD]NOR|MD07|MS0[23]|RC01|RR0[1-4]")
+LATIN = re.compile(r"[a-zA-Z0-9/?:().,'+ -]*")
 
 
 def text(node: Any, path: str) -> str | None:
@@ -102,12 +102,23 @@ def broken_rules(root: Any, rules: dict[str, str]) -> list[str]:
     return broken
 
 
+def check_parties(scheme: Scheme, root: Any) -> list[str]:
+    """Checks the addresses, and the characters of the texts that customers write."""
+    rule = "PstCd TwnNm CtrySubDvsn Ctry !AdrLine[2]" if scheme.is_fednow else "TwnNm Ctry !AdrLine[3]"
+    broken = [found for address in root.iter("{*}PstlAdr") for found in broken_rules(address, {".": rule})]
+    for node in root.iter("{*}Nm", "{*}Ustrd", "{*}PstlAdr"):
+        words = "".join(part.strip() for part in node.itertext())
+        if not (words.isascii() if scheme.is_fednow else LATIN.fullmatch(words)):
+            broken.append(f"the scheme lacks a character of {words!r}")
+    return broken
+
+
 def check(scheme: Scheme, name: str, parts: list[Any]) -> list[str]:
     """Returns the rules that a message breaks. `parts` are its header, if it has one, and its document."""
     root = parts[-1].find("*")
     if root is None:
         return ["the document is empty"]
-    broken = broken_rules(root, (FEDNOW if scheme.is_fednow else SEPA)[name[:8]])
+    broken = broken_rules(root, (FEDNOW if scheme.is_fednow else SEPA)[name[:8]]) + check_parties(scheme, root)
     if scheme.is_fednow:
         return broken + check_fednow(scheme, name, parts[0], root)
     statuses = text(root, "OrgnlGrpInfAndSts/GrpSts"), text(root, "TxInfAndSts/TxSts")

@@ -136,7 +136,8 @@ def read_item(scheme: Scheme, name: str, root: Any, node: Any) -> Item:
 
 
 def new_id() -> str:
-    return "H" + uuid.uuid4().hex[:24].upper()
+    """Returns an id that every scheme accepts. In FedNow, that of a message must begin with a date."""
+    return f"{datetime.now(timezone.utc):%Y%m%d}H{uuid.uuid4().hex[-16:].upper()}"
 
 
 def timestamp(seconds: float) -> XmlDateTime:

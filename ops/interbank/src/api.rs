@@ -10,7 +10,7 @@ mod payments;
 use crate::cards::CardService;
 use crate::config::{ApiRole, ApiUser};
 use crate::engine::PaymentEngine;
-use crate::error::InterbankError;
+use crate::error::{InterbankError, Unavailable};
 use crate::request::ApiRequest;
 use auth::ApiCaller;
 use axum::Router;
@@ -109,9 +109,7 @@ impl InterbankApi {
     }
 
     fn active_services(&self) -> Result<&Arc<ActiveServices>, InterbankError> {
-        self.active_services
-            .get()
-            .ok_or_else(|| InterbankError::Unavailable("this instance is starting or on standby".to_owned()))
+        self.active_services.get().ok_or_else(|| Unavailable::Standby.into())
     }
 
     fn status_json(&self) -> Result<Value, InterbankError> {
@@ -166,16 +164,16 @@ impl InterbankApi {
         let task = tokio::task::spawn_blocking(move || {
             let path = uri.path_and_query().map_or("", axum::http::uri::PathAndQuery::as_str);
             let request = ApiRequest { method: method.as_str(), path, body: &body, caller: &caller };
-            let (table, result) = if path.starts_with("/v1/cards") {
-                ("cards", services.cards.as_ref().map(|cards| cards.handle_request(&request)))
-            } else {
-                (
-                    "screening",
-                    services.engine.screening.as_ref().map(|screening| screening.handle_request(&request)),
-                )
-            };
-            result
-                .ok_or_else(|| InterbankError::NotFound(format!("the configuration has no table [{table}]")))
+            if path.starts_with("/v1/cards") {
+                let cards = services
+                    .cards
+                    .as_ref()
+                    .ok_or(InterbankError::NotFound("route without the table [cards]"));
+                return cards.map(|cards| cards.handle_request(&request));
+            }
+            let screening =
+                services.engine.screening.as_ref().map(|screening| screening.handle_request(&request));
+            screening.ok_or(InterbankError::NotFound("route without the table [screening]"))
         });
         let (status, value) = task.await.map_err(|error| InterbankError::unavailable("request", error))??;
         Ok(json_response(status, &value))

@@ -151,6 +151,12 @@ It takes effect when a second user gives the same outcome.")]
         #[arg(long, value_name = "FILE")]
         out: PathBuf,
     },
+    /// Copy the state directory, also while the service runs, and verify the copy.
+    #[command(after_help = "Example:\n  fen interbank backup /backup/interbank/2027-01-08")]
+    Backup {
+        /// The new directory.
+        directory: PathBuf,
+    },
     /// Manage sanctions lists and screening cases.
     #[command(subcommand)]
     Screening(ScreeningAction),

@@ -29,7 +29,7 @@ mod transaction;
 
 pub(crate) use config::CardsConfig;
 
-use crate::error::InterbankError;
+use crate::error::{InterbankError, Invalid};
 use crate::record_log::RecordLogLedger;
 use crate::request::{ApiRequest, check_identifier, to_response};
 use arguments::CardCommand;
@@ -45,7 +45,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 use std::sync::Arc;
 use token::{CardToken, looks_like_card_number};
-use transaction::{CardStep, CardTransaction};
+use transaction::{CardStep, CardTransaction, DeclineReason};
 
 /// The card API. Any number of instances can serve the same cards.
 pub(crate) struct CardService {
@@ -67,7 +67,7 @@ fn parse_body<T: serde::de::DeserializeOwned>(request: &ApiRequest<'_>) -> Resul
         // The second test does not depend on how the parser quotes a value.
         let message = error.to_string();
         if message.split(['`', '"']).any(looks_like_card_number) || looks_like_card_number(&message) {
-            InterbankError::CardNumber
+            Invalid::CardNumber.into()
         } else {
             error
         }
@@ -97,7 +97,7 @@ fn card_step_json(step: &CardStep, currency: Currency) -> Value {
         None => "accepted",
     };
     let amount = format_decimal(step.message.amount, currency.decimals());
-    json!({"type": step.message.kind, "amount": amount, "result": result, "reason": step.decline_reason})
+    json!({"type": step.message.kind, "amount": amount, "result": result, "reason": step.decline_reason.map(DeclineReason::name)})
 }
 
 impl CardService {
@@ -113,8 +113,7 @@ impl CardService {
 
     fn route_request(&self, request: &ApiRequest<'_>) -> Result<Value, InterbankError> {
         let segments = request.path_segments();
-        let route =
-            segments.strip_prefix(&["v1", "cards"]).ok_or_else(|| InterbankError::not_found("route"))?;
+        let route = segments.strip_prefix(&["v1", "cards"]).ok_or(InterbankError::NotFound("route"))?;
         let card = match (request.method, route) {
             ("POST", ["messages"]) => return self.execute(&parse_body(request)?),
             ("GET", [card, "transactions", id]) => {
@@ -124,7 +123,7 @@ impl CardService {
             ("GET", [card]) => self.registry.load(CardToken::parse(card)?)?,
             ("POST", [card, "block"]) => self.registry.set_blocked(CardToken::parse(card)?, true)?,
             ("POST", [card, "unblock"]) => self.registry.set_blocked(CardToken::parse(card)?, false)?,
-            _ => return Err(InterbankError::not_found("route")),
+            _ => return Err(InterbankError::NotFound("route")),
         };
         let accounts = BankCardAccounts::for_currency(card.currency);
         let programme = (card.programme != ProgrammeId::default())
@@ -141,13 +140,11 @@ impl CardService {
 
     fn issue_card(&self, request: &IssueCardRequest) -> Result<CardState, InterbankError> {
         let token = CardToken::parse(&request.card)?;
-        let account: AccountId = request
-            .account
-            .parse()
-            .map_err(|_| InterbankError::InvalidField { field: "account", rule: "must be an account id" })?;
+        let account: AccountId =
+            request.account.parse().map_err(|_| InterbankError::field("account", "must be an account id"))?;
         let programme = request.programme.as_deref().map(ProgrammeId::from_name);
         if programme.is_some_and(|programme| self.config.programme_name(programme).is_none()) {
-            return Err(InterbankError::InvalidField { field: "programme", rule: "is not configured" });
+            return Err(InterbankError::field("programme", "is not configured"));
         }
         self.registry.register_card(token, account, programme.unwrap_or_default())
     }
@@ -167,7 +164,7 @@ impl CardService {
         let card = self.registry.load(token)?;
         let history = CardTransactionHistory::load(&*self.registry.ledger, card, id)?;
         if history.entries.is_empty() {
-            return Err(InterbankError::not_found("transaction"));
+            return Err(InterbankError::NotFound("transaction"));
         }
         let mut state = history.current_state();
         if state.reserved_amount > 0 {

@@ -6,15 +6,13 @@ use crate::arguments::{InterbankArguments, InterbankSubcommand, PaymentOrderArgu
 use crate::config::InterbankConfig;
 use crate::error::InterbankError;
 use crate::http::{self, RESPONSE_BYTES_MAX};
-use crate::{cards, ids, private_files, screening, service};
+use crate::{cards, ids, private_files, screening, service, store};
 use bytes::Bytes;
 use clap::Parser;
-use data_encoding::HEXLOWER;
+use fen_encryption::Keys;
 use http_body_util::Full;
 use hyper::Request;
-use ring::rand::{SecureRandom as _, SystemRandom};
 use serde_json::{Value, json};
-use std::fmt::Write as _;
 use std::fs::{self, OpenOptions};
 use std::io::Write as _;
 use std::path::{Path, PathBuf};
@@ -88,6 +86,14 @@ async fn run(program: &FenInterbank) -> Result<(Vec<u8>, u8), InterbankError> {
     let Some(task) = &program.arguments.task else {
         return service::run(config).await.map(|()| (Vec::new(), 0));
     };
+    if let InterbankSubcommand::Backup { directory } = task {
+        let keys =
+            config.load_keys()?.ok_or(InterbankError::field("key", "a backup needs it, to be encrypted"))?;
+        let copied = store::back_up(&config.state_directory, directory, &keys);
+        return copied
+            .map(|()| (Vec::new(), 0))
+            .map_err(|error| InterbankError::unavailable(directory.display(), error));
+    }
     let body = send(&config, program.token.as_deref(), build_service_call(task)?).await?;
     if matches!(task, InterbankSubcommand::Message { hash: Some(_) }) {
         return Ok((body.to_vec(), 0));
@@ -105,13 +111,10 @@ async fn run(program: &FenInterbank) -> Result<(Vec<u8>, u8), InterbankError> {
 
 fn create_user(name: &str, roles: &[String], file: &Path, as_json: bool) -> Result<String, InterbankError> {
     if name.is_empty() || name.chars().any(|character| character == ':' || character.is_control()) {
-        return Err(InterbankError::invalid("name", "it must not be empty or contain a colon"));
+        return Err(InterbankError::field("name", "it must not be empty or contain a colon"));
     }
-    let mut secret = [0; 32];
-    SystemRandom::new()
-        .fill(&mut secret)
-        .map_err(|error| InterbankError::unavailable("random numbers", error))?;
-    let token = HEXLOWER.encode(&secret);
+    let secret = Keys::generate_text().map_err(|error| InterbankError::unavailable("token", error))?;
+    let token = secret.trim();
     let written = OpenOptions::new().write(true).create_new(true).open(file);
     written
         .and_then(|mut out| writeln!(out, "{token}"))
@@ -126,10 +129,7 @@ fn create_user(name: &str, roles: &[String], file: &Path, as_json: bool) -> Resu
 
 /// Escapes a segment of a path or a value of a query string.
 fn percent_encode(text: &str) -> String {
-    text.bytes().fold(String::new(), |mut escaped, byte| {
-        let _infallible = write!(escaped, "%{byte:02X}");
-        escaped
-    })
+    text.bytes().map(|byte| format!("%{byte:02X}")).collect::<Vec<_>>().concat()
 }
 
 fn payment_order_json(order: &PaymentOrderArguments) -> Value {
@@ -148,7 +148,7 @@ fn build_service_call(task: &InterbankSubcommand) -> Result<HttpRequestParts, In
         ("POST", format!("/v1/payments/{}/{name}", percent_encode(payment)), body.to_string().into_bytes())
     };
     Ok(match task {
-        T::Status | T::User { .. } => get("status"),
+        T::Status | T::User { .. } | T::Backup { .. } => get("status"),
         T::Pay(order) => {
             ("POST", "/v1/payments".to_owned(), payment_order_json(order).to_string().into_bytes())
         }
@@ -179,12 +179,10 @@ fn build_service_call(task: &InterbankSubcommand) -> Result<HttpRequestParts, In
             get(&format!("messages/{hash}"))
         }
         T::Message { hash: Some(_) } => {
-            return Err(InterbankError::invalid("hash", "expected 64 hexadecimal digits"));
+            return Err(InterbankError::field("hash", "expected 64 hexadecimal digits"));
         }
-        T::Screening(action) => screening::build_screening_request(action)
-            .map_err(|error| InterbankError::Invalid(error.to_string()))?,
-        T::Card(command) => cards::http_request_for_card_command(command)
-            .map_err(|error| InterbankError::Invalid(error.to_string()))?,
+        T::Screening(action) => screening::build_screening_request(action)?,
+        T::Card(command) => cards::http_request_for_card_command(command)?,
     })
 }
 
@@ -198,7 +196,7 @@ async fn send(
             fs::read_to_string(file).map_err(|error| InterbankError::invalid(file.display(), error))?
         }
         None => std::env::var(TOKEN_ENV_VAR).map_err(|_| {
-            InterbankError::Invalid(format!("give a user's token with --token or {TOKEN_ENV_VAR}"))
+            InterbankError::field("token", "give a user's with --token or FEN_INTERBANK_TOKEN")
         })?,
     };
     let (origin, ca) = match &config.tls {
@@ -226,5 +224,5 @@ async fn send(
     let value: Value = serde_json::from_slice(&body).unwrap_or_default();
     let message =
         value["error"]["message"].as_str().map_or_else(|| format!("HTTP status {status}"), str::to_owned);
-    Err(InterbankError::from_http_status(status, message))
+    Err(InterbankError::Response { status, message })
 }

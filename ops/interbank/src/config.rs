@@ -7,12 +7,13 @@ mod tests;
 
 use crate::cards;
 use crate::error::InterbankError;
+pub(crate) use crate::role::ApiRole;
 use crate::scheme::SchemeProfile;
 use fen_book::AccountId;
 use fen_encryption::Keys;
 use fen_payments::values;
 use fen_terms::Currency;
-use safeguards::{SafeguardSettings, Safeguards};
+use safeguards::Safeguards;
 use serde::Deserialize;
 use std::net::SocketAddr;
 use std::num::NonZeroU16;
@@ -120,16 +121,6 @@ pub(crate) struct ApiUser {
     pub(crate) roles: Vec<ApiRole>,
 }
 
-/// A set of permissions.
-#[derive(Clone, Copy, PartialEq, Eq, Deserialize, Debug)]
-#[serde(rename_all = "snake_case")]
-pub(crate) enum ApiRole {
-    Viewer,
-    Payments,
-    Compliance,
-    Cards,
-}
-
 /// The bank's own accounts for one scheme.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct SchemeAccounts {
@@ -147,6 +138,8 @@ pub(crate) struct PaymentRules {
     pub(crate) clearing_house_id: String,
     iban_bank_code: Option<String>,
     pub(crate) safeguards: Safeguards,
+    /// Whether no real payment can result. See [`InterbankConfig::is_trial`].
+    pub(crate) is_trial: bool,
     pub(crate) recall_policy: RecallPolicy,
     pub(crate) accounts: SchemeAccounts,
 }
@@ -214,7 +207,7 @@ impl InterbankConfig {
             (Some(file), None) => Keys::from_file(file),
             (None, Some(command)) => Keys::from_command(command),
             (Some(_), Some(_)) => {
-                return Err(InterbankError::invalid("key", "give either key or key_command"));
+                return Err(InterbankError::field("key", "give either key or key_command"));
             }
         };
         keys.map(Some).map_err(|cause| InterbankError::invalid("key", cause))
@@ -225,26 +218,20 @@ impl InterbankConfig {
         let scheme_profile =
             SchemeProfile::load(&self.scheme).map_err(|error| InterbankError::invalid("scheme", error))?;
         let currency = Currency::from_code(&scheme_profile.currency)
-            .ok_or_else(|| InterbankError::invalid("scheme", "the currency is not in ISO 4217"))?;
+            .ok_or(InterbankError::field("scheme", "the currency is not in ISO 4217"))?;
         for (key, id) in [("bank", &self.own_bank_id), ("clearing_house", &self.clearing_house)] {
             if !scheme_profile.is_valid_bank_id(id) {
-                return Err(InterbankError::invalid(key, "not a BIC or routing number of this scheme"));
+                return Err(InterbankError::field(key, "not a BIC or routing number of this scheme"));
             }
         }
-        let safeguards = SafeguardSettings {
-            position_limit: self.position_limit.as_deref(),
-            approve_above: self.approve_above.as_deref(),
-            screening: self.screening.as_ref(),
-        };
-        let account = |key: &str, setting: &ConfiguredAccountId| {
+        let account = |key: &'static str, setting: &ConfiguredAccountId| {
             let id = match setting {
                 ConfiguredAccountId::Number(number) => Some(u128::from(*number)),
                 ConfiguredAccountId::Text(text) => {
                     values::parse_id(text).or_else(|| values::lenient_iban_account_id(text))
                 }
             };
-            id.map(AccountId::new)
-                .ok_or_else(|| InterbankError::invalid(key, "expected an account id or IBAN"))
+            id.map(AccountId::new).ok_or(InterbankError::field(key, "expected an account id or IBAN"))
         };
         let accounts = SchemeAccounts {
             settlement: account("accounts.settlement", &self.accounts.settlement)?,
@@ -253,10 +240,11 @@ impl InterbankConfig {
         };
         let SchemeAccounts { settlement, in_doubt, suspense } = accounts;
         if settlement == in_doubt || settlement == suspense || in_doubt == suspense {
-            return Err(InterbankError::invalid("accounts", "the three accounts must differ"));
+            return Err(InterbankError::field("accounts", "the three accounts must differ"));
         }
         Ok(PaymentRules {
-            safeguards: safeguards.parse(currency)?,
+            safeguards: self.parse_safeguards(currency)?,
+            is_trial: self.is_trial(),
             scheme_profile,
             currency,
             own_bank_id: self.own_bank_id.clone(),

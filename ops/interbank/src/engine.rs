@@ -24,7 +24,7 @@ pub(crate) use operations::OperationRequest;
 pub(crate) use orders::OrderRequest;
 
 use crate::config::PaymentRules;
-use crate::error::InterbankError;
+use crate::error::{InterbankError, Unavailable};
 use crate::ids::{self, PaymentId};
 use crate::iso::{self, reason};
 use crate::ledger::{PostingResult, SchemeLedger};
@@ -77,7 +77,7 @@ type PaymentLocks = Mutex<HashMap<PaymentId, Arc<tokio::sync::Mutex<()>>>>;
 /// The active instance. See the module documentation.
 pub(crate) struct PaymentEngine {
     pub(crate) rules: Arc<PaymentRules>,
-    pub(crate) store: PaymentStore,
+    pub(crate) store: Arc<PaymentStore>,
     pub(crate) screening: Option<Arc<ScreeningService>>,
     ledger: SchemeLedger,
     position_limit: PositionLimit,
@@ -153,7 +153,7 @@ impl PaymentEngine {
     /// Resumes the work in the store, and returns the engine with the queue of messages to deliver.
     pub(crate) async fn start(
         rules: Arc<PaymentRules>,
-        store: PaymentStore,
+        store: Arc<PaymentStore>,
         ledger: SchemeLedger,
         screening: Option<Arc<ScreeningService>>,
     ) -> Result<(Arc<Self>, mpsc::UnboundedReceiver<OutboundMessage>), InterbankError> {
@@ -207,7 +207,7 @@ impl PaymentEngine {
     /// Returns a stored message.
     pub(crate) fn load_message(&self, hash: &str) -> Result<Vec<u8>, InterbankError> {
         let bytes = self.store.get(StoreTable::Messages, hash.as_bytes())?;
-        bytes.ok_or_else(|| InterbankError::NotFound(format!("there is no message {hash}")))
+        bytes.ok_or(InterbankError::NotFound("message"))
     }
 
     fn load(&self, id: PaymentId) -> Result<Option<PaymentRecord>, InterbankError> {
@@ -219,7 +219,7 @@ impl PaymentEngine {
     }
 
     fn require_payment(&self, id: PaymentId) -> Result<PaymentRecord, InterbankError> {
-        self.load(id)?.ok_or_else(|| InterbankError::NotFound(format!("there is no payment {id}")))
+        self.load(id)?.ok_or(InterbankError::NotFound("payment"))
     }
 
     async fn lock_payment(&self, id: PaymentId) -> PaymentLock<'_> {
@@ -330,9 +330,8 @@ impl PaymentEngine {
         &self,
         staged: &mut StagedChanges,
         message: &iso::IsoMessage,
-    ) -> Result<String, InterbankError> {
-        let bytes = self.rules.scheme_profile.write(message);
-        let bytes = bytes.map_err(|error| InterbankError::Invalid(error.to_string()))?;
+    ) -> Result<String, iso::WriteError> {
+        let bytes = self.rules.scheme_profile.write(message)?;
         let hash = ids::sha256_hex(&bytes);
         staged.writes.push(StoreTable::Messages.build_put(hash.as_bytes(), bytes.clone()));
         staged.writes.push(StoreTable::Outbox.build_put(hash.as_bytes(), Vec::new()));
@@ -369,6 +368,9 @@ impl PaymentEngine {
             let (event, reason) = self.ledger.submit_posting(&mut edit.payment, posting).await?;
             let recorded_credit = self.ledger.find_recorded_credit(&edit.payment, posting, event).await?;
             let payment = &mut edit.payment;
+            if posting == PaymentPosting::Reserve && payment.follow_up.may_predate_journal {
+                self.fix_message_time(payment, payment.created_ms).await?;
+            }
             if next_state(payment.state, event).is_none() {
                 return Err(self.record_stalled_posting(edit, posting, reason).await);
             }
@@ -392,6 +394,10 @@ impl PaymentEngine {
                 let verb = if event == PaymentEvent::HoldRequired { "Held" } else { "Blocked" };
                 edit.payment.add_history_line(format!("{verb}: {}", reason.text));
             }
+            // Screening is a step of its own only after a hold.
+            if action == PaymentAction::Screen && event == PaymentEvent::ActionSucceeded {
+                self.fix_message_time(&mut edit.payment, now_ms()).await?;
+            }
             edit.payment.reason = reason;
             self.apply(edit, event);
         }
@@ -406,16 +412,14 @@ impl PaymentEngine {
         posting: PaymentPosting,
         reason: Option<PaymentReason>,
     ) -> InterbankError {
-        let cause =
-            reason.map_or_else(|| "the reservation was already posted".to_owned(), |reason| reason.text);
-        let (payment, problem) =
-            (&mut edit.payment, format!("{}: {cause}", compose::posting_description(posting)));
+        let stalled = Unavailable::Stalled { posting: compose::posting_description(posting), reason };
+        let (payment, problem) = (&mut edit.payment, stalled.to_string());
         if payment.follow_up.stall_reason.as_ref() != Some(&problem) {
             tracing::error!(payment = %payment.id, problem, "the payment is stalled");
             payment.add_history_line(format!("Stalled. {problem}"));
-            payment.follow_up.stall_reason = Some(problem.clone());
+            payment.follow_up.stall_reason = Some(problem);
         }
-        self.save(edit).await.err().unwrap_or(InterbankError::Unavailable(problem))
+        self.save(edit).await.err().unwrap_or(stalled.into())
     }
 
     /// Decides whether an outgoing payment may leave.
@@ -429,7 +433,7 @@ impl PaymentEngine {
         self.screen_parties(payment)
     }
 
-    /// Checks the parties against the sanctions lists: `Done` is clear, `Hold` a review, `Refused` a block.
+    /// Checks the parties against the sanctions lists: success is clear, a hold is a review, and a rejection is a block.
     fn screen_parties(&self, payment: &PaymentRecord) -> Result<PostingResult, InterbankError> {
         let Some(screening) = &self.screening else { return Ok((PaymentEvent::ActionSucceeded, None)) };
         let account = AccountId::new(payment.account);
@@ -442,10 +446,7 @@ impl PaymentEngine {
             always_screens_names: !is_customer
                 || self.rules.scheme_profile.screening == scheme::Screening::Payments,
         };
-        let verdict = screening
-            .screen_payment(&parties)
-            .map_err(|error| InterbankError::unavailable("screening", error))?;
-        let (event, text) = match verdict {
+        let (event, text) = match screening.screen_payment(&parties)? {
             ScreeningVerdict::Clear => return Ok((PaymentEvent::ActionSucceeded, None)),
             ScreeningVerdict::Review { case } => {
                 (PaymentEvent::HoldRequired, format!("screening case {case} is under review"))

@@ -33,7 +33,7 @@ pub(crate) struct TlsIdentity<'a> {
     pub(crate) key: &'a Path,
 }
 
-fn tls_error(error: impl std::fmt::Display) -> InterbankError {
+fn tls_error(error: impl std::error::Error + Send + Sync + 'static) -> InterbankError {
     InterbankError::invalid("TLS", error)
 }
 

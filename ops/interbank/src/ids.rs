@@ -97,6 +97,11 @@ impl PaymentId {
         Self(derive_uuid(&[b"fen-interbank return", &self.to_bytes(), &attempt.to_le_bytes()]))
     }
 
+    /// Returns the id of the transfer that records the time in this payment's message id.
+    pub(crate) fn message_time_record_id(self) -> TransferId {
+        TransferId::new(derive_uuid(&[b"message time", &self.to_bytes()]))
+    }
+
     /// Returns the id of one of this payment's ledger transfers.
     pub(crate) fn transfer_id(
         self,

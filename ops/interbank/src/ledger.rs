@@ -5,14 +5,15 @@
 
 use crate::config::SchemeAccounts;
 use crate::customer_account::{is_customer_account, is_customer_account_id};
-use crate::error::InterbankError;
-use crate::ids::ConsumedTransferIdCounts;
+use crate::error::{InterbankError, Invalid, Unavailable};
+use crate::ids::{ConsumedTransferIdCounts, PaymentId};
 use crate::iso::reason;
 use crate::ledger_client::LedgerClient;
 use crate::machine::{CreditTarget, PaymentEvent, PaymentPhase, PaymentPosting};
 use crate::merged_lookup::MergedLookup;
 use crate::payment::{PaymentKind, PaymentReason, PaymentRecord, saturating_to_i128};
 use crate::record_log::account_customer_number;
+use fen_api::ClientError;
 use fen_book::{
     Account, AccountFilter, AccountFlags, AccountId, Amount, Code, CreateTransferStatus, LedgerCode,
     LoanNumber, QueryFilter, Timestamp, Transfer, TransferFlags,
@@ -26,6 +27,8 @@ use std::collections::BTreeSet;
 const FIRST_PAYMENT_TRANSFER_CODE: u16 = 9_730;
 const IN_DOUBT_TRANSFER_CODE: u16 = 9_734;
 const SUSPENSE_TO_CUSTOMER_CODE: u16 = 9_735;
+/// The code of the transfer of zero that records the time in a payment's message id.
+const MESSAGE_TIME_CODE: u16 = 9_736;
 /// The code of the settlement account, if the program opens it. The other two accounts have the next two codes.
 const FIRST_SCHEME_ACCOUNT_CODE: u16 = 9_730;
 
@@ -92,10 +95,9 @@ impl SchemeLedger {
         let limits =
             AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS.with(AccountFlags::CREDITS_MUST_NOT_EXCEED_DEBITS);
         for ((id, found), code) in ids.into_iter().zip(found).zip(FIRST_SCHEME_ACCOUNT_CODE..) {
-            let invalid = |cause: &str| Err(InterbankError::invalid(format!("account {id}"), cause));
             if let Some(account) = found {
                 if account.ledger != self.currency || account.flags.intersects(limits) {
-                    return invalid("it must be in the scheme's currency and without a balance limit");
+                    return Err(Invalid::SchemeAccount(id).into());
                 }
                 // Only log the error: a standby instance must still take over, so that the other payments continue.
                 if account.flags.contains(AccountFlags::CLOSED) {
@@ -107,7 +109,7 @@ impl SchemeLedger {
             for outcome in self.client.create_accounts(&[account]).await? {
                 use fen_book::CreateAccountStatus::{Created, Exists};
                 if !matches!(outcome.status, Created | Exists) {
-                    return invalid(outcome.status.name());
+                    return Err(Unavailable::AccountNotOpened(id, outcome.status).into());
                 }
             }
         }
@@ -116,8 +118,7 @@ impl SchemeLedger {
 
     pub(crate) async fn fetch_settlement_position(&self) -> Result<SettlementPosition, InterbankError> {
         let account = self.client.lookup_accounts(&[self.accounts.settlement]).await?.pop().flatten();
-        let account =
-            account.ok_or_else(|| InterbankError::unavailable("ledger", "no settlement account"))?;
+        let account = account.ok_or(Unavailable::MissingAccount(self.accounts.settlement))?;
         Ok(SettlementPosition {
             posted_balance: saturating_to_i128(account.debits_posted.get())
                 - saturating_to_i128(account.credits_posted.get()),
@@ -162,7 +163,7 @@ impl SchemeLedger {
             let (account, disbursed_amount) = (loan.account_id.parse().ok()?, loan.drawn.parse().ok()?);
             Some(LoanPaymentDetails { account, disbursed_amount, is_repayable: loan.payoff != "0" })
         });
-        facts.map(Some).ok_or_else(|| InterbankError::unavailable("ledger", "malformed loan"))
+        facts.map(Some).ok_or(ClientError::Garbled("the loan is malformed").into())
     }
 
     fn build_transfer(&self, payment: &PaymentRecord, posting: PaymentPosting) -> Transfer {
@@ -220,8 +221,7 @@ impl SchemeLedger {
         }
         let status = loop {
             let outcomes = self.client.create_transfers(&[self.build_transfer(payment, posting)]).await?;
-            let outcome =
-                outcomes.first().ok_or_else(|| InterbankError::unavailable("ledger", "no result"))?;
+            let outcome = outcomes.first().ok_or(ClientError::Garbled("the response has no result"))?;
             if posting == P::Reserve && payment.kind.is_outgoing() && outcome.timestamp != Timestamp::ZERO {
                 payment.created_ms = i64::try_from(outcome.timestamp.get() / 1_000_000).unwrap_or(i64::MAX);
             }
@@ -244,6 +244,7 @@ impl SchemeLedger {
                 } else {
                     PaymentEvent::ActionRejected
                 };
+                payment.follow_up.may_predate_journal |= payment.kind.is_outgoing();
                 self.find_reservation_outcome(payment).await?.unwrap_or(open)
             }
             (_, S::Created)
@@ -300,6 +301,24 @@ impl SchemeLedger {
             if status == own_account_closed { reason::REASON_NOT_SPECIFIED } else { reason_code(status) };
         let reason = PaymentReason::new(code, format!("the ledger returned {status}"));
         Ok((event, (event != PaymentEvent::ActionSucceeded).then_some(reason)))
+    }
+
+    /// Records the time in an outgoing payment's message id, unless the ledger has one, and returns the recorded time. If
+    /// the ledger rejects the record, it does so for good.
+    pub(crate) async fn record_message_time(
+        &self,
+        id: PaymentId,
+        time_ms: i64,
+    ) -> Result<Option<i64>, InterbankError> {
+        let (id, SchemeAccounts { in_doubt, suspense, .. }) = (id.message_time_record_id(), self.accounts);
+        let record = Transfer {
+            user_data_64: time_ms.cast_unsigned(),
+            code: Code::new(MESSAGE_TIME_CODE),
+            ..Transfer::payment(id, in_doubt, suspense, Amount::ZERO, self.currency)
+        };
+        self.client.create_transfers(&[record]).await?;
+        let recorded = self.client.lookup_transfers(&[id]).await?.pop().flatten();
+        Ok(recorded.map(|record| record.user_data_64.cast_signed()))
     }
 
     /// Returns one of the payment's transfers. A reservation is returned in any state. If the transfer does not exist,
@@ -406,7 +425,7 @@ impl SchemeLedger {
             return Ok(None);
         }
         let credit = self.find_transfer(payment, posting).await?;
-        let credit = credit.ok_or_else(|| InterbankError::unavailable("ledger", "no earlier credit"))?;
+        let credit = credit.ok_or(ClientError::Garbled("the earlier credit is missing"))?;
         // The transfers of an incoming return have the id of its payment only if the journal had that payment.
         let mut links = payment.ledger_links();
         links.insert(credit.user_data_128);
@@ -516,7 +535,7 @@ impl SchemeLedger {
                     Some(PaymentReason::new(reason::REASON_NOT_SPECIFIED, text)),
                 ))
             }
-            None => Err(InterbankError::unavailable("ledger", response)),
+            None => Err(Unavailable::UnexpectedResponse { response }.into()),
         }
     }
 }

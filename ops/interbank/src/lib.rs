@@ -6,7 +6,7 @@
 //! | [`machine`] | the states of a payment, as a pure function |
 //! | `engine` | runs the state machine for orders, messages, timers and the decisions of staff |
 //! | `ledger`, `ids`, `position` | a payment's transfers, their deterministic ids, and the position limit |
-//! | `store`, `cipher`, `payment`, `tracker` | the encrypted journal of messages and payments; the timers and work lists |
+//! | `store`, `payment`, `tracker` | the encrypted journal of messages, payments and cases; the timers and work lists |
 //! | [`iso`], [`scheme`] | ISO 20022 messages; the rules of a scheme |
 //! | `transport`, `http` | directories and HTTPS |
 //! | `api`, `cli`, `service` | the JSON API and the pages; the command line; startup and takeover |
@@ -18,7 +18,6 @@
 mod api;
 mod arguments;
 mod cards;
-mod cipher;
 mod cli;
 mod config;
 mod customer_account;
@@ -37,6 +36,7 @@ mod position;
 mod private_files;
 mod record_log;
 mod request;
+mod role;
 pub mod scheme;
 mod screening;
 mod service;

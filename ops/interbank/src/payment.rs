@@ -239,7 +239,7 @@ pub(crate) struct PaymentFollowUp {
     pub(crate) awaits_screening: bool,
     /// For a payment that was accepted without posting: the latest status that the other bank has been sent.
     pub(crate) reported_status: Option<String>,
-    /// For an incoming return: the names in its message, which may differ from those of the returned payment.
+    /// The names in a received message that the terms may lack, such as those of banks or of a return's chain.
     pub(crate) quoted_names: Vec<String>,
     /// The ids of messages that were rejected as duplicates. A status for such a message does not apply to this
     /// payment.
@@ -249,9 +249,12 @@ pub(crate) struct PaymentFollowUp {
     #[serde(rename = "stalled")]
     pub(crate) stall_reason: Option<String>,
     pub(crate) consumed_ids: ConsumedTransferIdCounts,
-    /// Whether the ledger may have transfers of this incoming payment or return that the journal does not know.
+    /// Whether the ledger may have transfers of this payment or return that the journal does not know.
     /// Searching for them needs every shard, so other payments skip the search.
     pub(crate) may_predate_journal: bool,
+    /// The time whose date is in the id of an outgoing message, if the ledger has a record of it. Otherwise it is the
+    /// time of the reservation.
+    pub(crate) message_time_ms: Option<i64>,
 }
 
 impl PaymentFollowUp {

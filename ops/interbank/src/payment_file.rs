@@ -5,7 +5,7 @@
 //! another bank needs.
 
 use crate::engine::OrderRequest;
-use crate::error::InterbankError;
+use crate::error::{InterbankError, Invalid};
 use crate::ids;
 use crate::iso::AddressPart;
 use crate::payment::PaymentParty;
@@ -24,30 +24,22 @@ pub(crate) struct PaymentOrderFile {
     pub(crate) orders: Vec<OrderRequest>,
 }
 
-fn file_error(error: &FileError) -> InterbankError {
-    InterbankError::invalid(&error.location, &error.message)
-}
-
 /// Reads a file. It is rejected as a whole if it is malformed, or if any of its items is for a day after `today`.
 pub(crate) fn read(bytes: &[u8], today: Date) -> Result<PaymentOrderFile, InterbankError> {
     let rules = PaymentFileRules::default();
-    let mut source = fen_payments::open::open(bytes, &rules).map_err(|error| file_error(&error))?;
-    let file =
-        fen_payments::check::validate_file(&mut *source, &mut |_| ()).map_err(|error| file_error(&error))?;
+    let mut source = fen_payments::open::open(bytes, &rules).map_err(Invalid::PaymentFile)?;
+    let file = fen_payments::check::validate_file(&mut *source, &mut |_| ()).map_err(Invalid::PaymentFile)?;
     if !matches!(file.format, PaymentFileFormat::CreditTransfer(_))
         || file.header.acceptance_mode != BatchAcceptanceMode::Items
     {
-        return Err(InterbankError::invalid("file", "expected a pain.001 file whose items are independent"));
+        return Err(InterbankError::field("file", "expected a pain.001 file whose items are independent"));
     }
     let id = ids::sha256_hex(format!("{}\0{}", file.header.initiator, file.header.message_id).as_bytes())
         [..32]
         .to_owned();
-    let (mut orders, last_day) = parse_orders_and_latest_date(bytes).map_err(|error| file_error(&error))?;
+    let (mut orders, last_day) = parse_orders_and_latest_date(bytes).map_err(Invalid::PaymentFile)?;
     if last_day > today.to_string() {
-        return Err(InterbankError::invalid(
-            "file",
-            format!("it has payments for {last_day}; submit it on that day"),
-        ));
+        return Err(Invalid::FutureFile { day: last_day }.into());
     }
     for (index, order) in orders.iter_mut().enumerate() {
         order.id = Some(format!("file-{id}-{}", index + 1));

@@ -31,7 +31,7 @@ impl<'a> ApiRequest<'a> {
     }
 
     pub(crate) fn parse_json_body<T: DeserializeOwned>(&self) -> Result<T, InterbankError> {
-        Ok(serde_json::from_slice(self.body)?)
+        serde_json::from_slice(self.body).map_err(|error| InterbankError::invalid("body", error))
     }
 }
 
@@ -39,7 +39,9 @@ impl<'a> ApiRequest<'a> {
 pub(crate) fn check_identifier<'a>(field: &'static str, text: &'a str) -> Result<&'a str, InterbankError> {
     let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'-' || byte == b'_';
     let is_valid = (1..=128).contains(&text.len()) && text.bytes().all(is_allowed);
-    is_valid.then_some(text).ok_or(InterbankError::InvalidIdentifier(field))
+    is_valid
+        .then_some(text)
+        .ok_or(InterbankError::field(field, "must be 1 to 128 ASCII letters, digits, hyphens or underscores"))
 }
 
 /// Returns the HTTP status and the body of a response.

@@ -15,7 +15,7 @@ pub use error::ScheduleError;
 pub use file::ProfileError;
 pub(crate) use profile::is_allowed_reason;
 pub use profile::{
-    AccountFormat, AgentFormat, FollowUps, RejectionFormat, ReturnSettlement, SchemeProfile, SchemeReasons,
-    SchemeStatusCodes, Screening, SettlementOutcome, UniqueKey,
+    AccountFormat, AddressRule, AgentFormat, FollowUps, RejectionFormat, ReturnSettlement, SchemeProfile,
+    SchemeReasons, SchemeStatusCodes, Screening, SettlementOutcome, UniqueKey,
 };
 pub use timing::{CycleSchedule, RecallPeriod, RecallRules, SchemeTimeouts, SettlementCycle};

@@ -23,9 +23,9 @@ mod tests;
 
 pub(crate) use routes::build_screening_request;
 
-use crate::cipher::StateCipher;
-use crate::error::InterbankError;
+use crate::error::{InterbankError, Unavailable};
 use crate::record_log::account_customer_number;
+use crate::store::PaymentStore;
 use alerts::{AlertSubject, CustomerAlerts, alert_unless_clear, screen_customers};
 use cases::{Alert, CaseStore, ScreeningCase};
 use fen_book::AccountId;
@@ -162,10 +162,6 @@ fn now_rfc3339() -> String {
     format!("{:.0}", Timestamp::now())
 }
 
-fn storage_error(path: &Path, source: std::io::Error) -> InterbankError {
-    InterbankError::File { path: path.to_owned(), source }
-}
-
 /// Returns whether an alert repeats a case on the customer's own name.
 fn alert_duplicates_customer_case(alert: &Alert, own: &ScreeningCase) -> bool {
     alert.matched_entries_hash == own.alert.matched_entries_hash
@@ -178,11 +174,11 @@ impl ScreeningService {
     pub(crate) fn open(
         config: &ScreeningConfig,
         directory: &Path,
-        cipher: Arc<StateCipher>,
+        store: Arc<PaymentStore>,
         bank: ScreenedBank,
     ) -> Result<Self, InterbankError> {
         let registry = SanctionsListRegistry::open(directory.join("lists"))?;
-        let cases = Mutex::new(CaseStore::open(directory.join("cases"), cipher)?);
+        let cases = Mutex::new(CaseStore::open(store, &directory.join("cases"))?);
         let sanctions_lists = registry.load(&bank).map(Arc::new).map_err(Arc::new);
         let state = ScreeningState {
             sanctions_lists,
@@ -206,17 +202,17 @@ impl ScreeningService {
         state: &ScreeningState,
         now: Timestamp,
     ) -> Result<Arc<LoadedSanctionsLists>, InterbankError> {
-        let lists = state.sanctions_lists.clone().map_err(InterbankError::ListsNotLoaded)?;
+        let lists = state.sanctions_lists.clone().map_err(Unavailable::ListsNotLoaded)?;
         let registered = &lists.manifest.lists;
         if let Some(name) = self.config.required_lists.iter().find(|name| !registered.contains_key(*name)) {
-            return Err(InterbankError::ListMissing(name.clone()));
+            return Err(Unavailable::ListMissing(name.clone()).into());
         }
         let days = self.config.list_age_days_max.unwrap_or(LIST_AGE_DAYS_MAX_DEFAULT);
         let is_recent = |at: Timestamp| now.as_second() - at.as_second() <= i64::from(days) * DAY_SECONDS;
         if let Some((name, _)) =
             registered.iter().find(|(_, list)| !list.registered_at.parse().is_ok_and(is_recent))
         {
-            return Err(InterbankError::ListExpired { name: name.clone(), days });
+            return Err(Unavailable::ListExpired { name: name.clone(), days }.into());
         }
         Ok(lists)
     }
@@ -289,9 +285,7 @@ impl ScreeningService {
         // After any other error, the ledger may still have recorded the change, so reload the lists.
         if !matches!(
             changed,
-            Err(InterbankError::InvalidList(_)
-                | InterbankError::NotFound(_)
-                | InterbankError::ManifestLost(_))
+            Err(InterbankError::Invalid(_) | InterbankError::NotFound(_) | InterbankError::Conflict(_))
         ) {
             self.reload_lists(&registry);
         }

@@ -3,10 +3,9 @@
 
 use crate::api::{ActiveServices, InterbankApi};
 use crate::cards::CardService;
-use crate::cipher::StateCipher;
 use crate::config::{InterbankConfig, PaymentRules, normalize_bank_id};
 use crate::engine::PaymentEngine;
-use crate::error::InterbankError;
+use crate::error::{InterbankError, Invalid, Unavailable};
 use crate::http::{self, TlsIdentity, TlsListener};
 use crate::ledger::SchemeLedger;
 use crate::screening::{ScreenedBank, ScreeningService};
@@ -57,6 +56,9 @@ pub(crate) async fn run(config: InterbankConfig) -> Result<(), InterbankError> {
 async fn serve(config: &InterbankConfig, api: &Arc<InterbankApi>) -> Result<(), InterbankError> {
     let (rules, transport) =
         (Arc::new(config.load_payment_rules()?), SchemeTransport::new(&config.transport)?);
+    if rules.is_trial {
+        tracing::warn!("this is a trial with the test clearing house: safeguards that are not set are off");
+    }
     let client = connect(config)?;
     let network = Arc::new(ClusterConnection::from_client(Handle::current(), client.clone()));
     let cards = config.cards.as_ref().map(|cards| CardService::new(cards, network.clone()));
@@ -66,18 +68,18 @@ async fn serve(config: &InterbankConfig, api: &Arc<InterbankApi>) -> Result<(), 
         .map(|tls| TlsListener::new(TlsIdentity { certificate: &tls.certificate, key: &tls.key }, None));
     http::serve(config.listen, tls.transpose()?, api.clone().into_router()).await?;
 
-    let store = wait_for_store_lock(config).await?;
+    let store = Arc::new(wait_for_store_lock(config).await?);
     check_settings_unchanged(&store, &rules).await?;
     let ledger =
         SchemeLedger::new(Box::new(client), LedgerCode::new(rules.currency.number()), rules.accounts);
     while let Err(error) = ledger.ensure_scheme_accounts().await {
-        if !matches!(error, InterbankError::Unavailable(_)) {
+        if !matches!(error, InterbankError::Unavailable(Unavailable::Failed { .. })) {
             return Err(error);
         }
         tracing::warn!(%error, "waiting for the ledger");
         tokio::time::sleep(HOUSEKEEPING_INTERVAL).await;
     }
-    let screening = start_screening(config, &rules, network, store.cipher()).await?;
+    let screening = start_screening(config, &rules, network, store.clone()).await?;
     let (engine, outbox) = PaymentEngine::start(rules, store, ledger, screening).await?;
     transport.start(engine.clone(), outbox).await?;
     tokio::spawn(engine.clone().run_timers());
@@ -88,9 +90,7 @@ async fn serve(config: &InterbankConfig, api: &Arc<InterbankApi>) -> Result<(), 
     api.active_services.get_or_init(|| Arc::new(ActiveServices { engine: engine.clone(), cards }));
     tracing::info!(scheme = engine.rules.scheme_profile.name, listen = %config.listen, "ready");
     loop {
-        if let Some(failure) = engine.store.fatal_error() {
-            return Err(InterbankError::unavailable(config.state_directory.display(), failure));
-        }
+        engine.store.check_not_failed()?;
         tokio::time::sleep(HOUSEKEEPING_INTERVAL).await;
     }
 }
@@ -126,10 +126,7 @@ async fn check_settings_unchanged(store: &PaymentStore, rules: &PaymentRules) ->
     );
     match store.get(StoreTable::Settings, SCHEME_SETTINGS_KEY)? {
         Some(first) if first == settings.as_bytes() => Ok(()),
-        Some(first) => Err(InterbankError::invalid(
-            "state",
-            format!("it belongs to {}", String::from_utf8_lossy(&first)),
-        )),
+        Some(first) => Err(Invalid::OtherState { settings: String::from_utf8_lossy(&first).into() }.into()),
         None => {
             store
                 .commit(vec![StoreTable::Settings.build_put(SCHEME_SETTINGS_KEY, settings.into_bytes())])
@@ -143,7 +140,7 @@ async fn start_screening(
     config: &InterbankConfig,
     rules: &Arc<PaymentRules>,
     network: Arc<ClusterConnection>,
-    cipher: Arc<StateCipher>,
+    store: Arc<PaymentStore>,
 ) -> Result<Option<Arc<ScreeningService>>, InterbankError> {
     let Some(settings) = rules.safeguards.screening.clone() else { return Ok(None) };
     let (directory, rules) = (config.state_directory.join("screening"), rules.clone());
@@ -154,10 +151,8 @@ async fn start_screening(
         account_resolver: Box::new(move |number| rules.resolve_account_number(number)),
     };
     let opened =
-        tokio::task::spawn_blocking(move || ScreeningService::open(&settings, &directory, cipher, bank))
-            .await;
-    let opened = opened.map_err(|error| InterbankError::unavailable("screening", error))?;
-    let screening = Arc::new(opened.map_err(|error| InterbankError::unavailable("screening", error))?);
+        tokio::task::spawn_blocking(move || ScreeningService::open(&settings, &directory, store, bank)).await;
+    let screening = Arc::new(opened.map_err(|error| InterbankError::unavailable("screening", error))??);
     let background = screening.clone();
     std::thread::Builder::new().spawn(move || {
         let mut last_error = None;

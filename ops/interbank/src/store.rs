@@ -1,38 +1,36 @@
-//! The state directory: a key-value store for messages and payments.
+//! The state directory: a key-value store for messages, payments and screening cases, on the disk of `fen-store`.
 //!
-//! `journal` holds the data, with [encrypted](crate::cipher) values. Keys are only ids and hashes. `index` maps each
-//! key to the location of its latest value, and is rebuilt from the journal unless it is known to be intact. Recent
-//! changes are looked up in memory until a background thread has moved them to the index, so memory use does not grow with the number of
-//! payments.
+//! `journal` holds the data, with [encrypted](cipher) values. Keys are only ids and hashes. `index` maps each key to the
+//! location of its latest value, so memory use does not grow with the number of payments. It is never the only copy, and
+//! nothing waits for it to be durable: it names the end of the frames that it has, and a start adds the later ones.
 //!
-//! **Invariants.** The writes of one commit are atomic. Commits become durable, and then visible, in the order of
-//! their calls; concurrent ones share a flush. After a failed write, every later commit fails.
+//! **Invariants.** The writes of one commit are atomic. Queued commits become durable, and then visible, in the order of
+//! their calls; concurrent ones share a sync. After a failed write, every later commit fails.
 
+mod backup;
+mod cipher;
 mod index;
 mod journal;
-mod segments;
 
-use crate::cipher::StateCipher;
-use crate::error::InterbankError;
+pub(crate) use backup::back_up;
+
+use crate::error::{InterbankError, Unavailable};
 use crate::payment::now_ms;
 use crate::private_files;
+use cipher::StateCipher;
 use fen_encryption::Keys;
-use journal::{KeyChange, ValueLocation};
+use fen_store::disk::{OpenError, RealDisk};
+use journal::{Journal, KeyChange, position_of};
 use parking_lot::Mutex;
-use segments::JournalSegments;
-use std::collections::BTreeMap;
-use std::fs::{self, File, OpenOptions, TryLockError};
+use std::fs::{File, TryLockError};
 use std::io;
 use std::path::Path;
-use std::sync::mpsc::{self, RecvTimeoutError};
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, OnceLock, mpsc};
 use std::thread::{self, JoinHandle};
-use std::time::Duration;
 use tokio::sync::oneshot;
 
 /// The size at which a frame takes no further commits.
 const FRAME_BYTES_MAX: usize = 8 << 20;
-const INDEX_UPDATE_INTERVAL: Duration = Duration::from_secs(1);
 /// The key under which the index records how much of the journal it covers. No table has the number 0.
 const INDEXED_POSITION_KEY: &[u8] = b"\0";
 /// The number of values that are copied out of expired segments while commits wait.
@@ -64,6 +62,8 @@ pub(crate) enum StoreTable {
     RejectedMessages = 9,
     /// The settings that must not change, and the hashes of payment files by file id.
     Settings = 10,
+    /// The events of screening cases, by their number.
+    CaseEvents = 11,
 }
 
 impl StoreTable {
@@ -92,119 +92,104 @@ pub(crate) struct PendingCommit(oneshot::Receiver<()>);
 
 impl PendingCommit {
     pub(crate) async fn wait_until_durable(self) -> Result<(), InterbankError> {
-        self.0
-            .await
-            .map_err(|_| InterbankError::unavailable("state directory", "the journal cannot be written"))
+        self.0.await.map_err(|_| Unavailable::JournalFailed.into())
     }
 }
 
 type QueuedCommit = (Vec<StoreWrite>, oneshot::Sender<()>);
-type KeyChanges = BTreeMap<Vec<u8>, Option<ValueLocation>>;
-
-/// The changes that the index does not have yet.
-#[derive(Default)]
-struct UnindexedChanges {
-    newest_changes: KeyChanges,
-    /// The changes that are being moved to the index.
-    changes_being_indexed: Arc<KeyChanges>,
-    journal_end: u64,
-}
 
 struct StoreFiles {
-    journal: JournalSegments,
-    cipher: Arc<StateCipher>,
-    /// The end of the journal. It is locked from an append until the changes are in `unindexed_changes`.
+    journal: Journal,
+    cipher: StateCipher,
+    /// The end of the journal. It is locked while the journal or the index changes.
     journal_end: Mutex<u64>,
     index: sled::Db,
-    /// The end of the part of the journal that the index covers. It is locked while the index changes.
-    indexed_journal_end: Mutex<u64>,
-    unindexed_changes: Mutex<UnindexedChanges>,
     first_write_error: OnceLock<String>,
 }
 
 /// An open state directory. See the module documentation.
 pub(crate) struct PaymentStore {
     files: Arc<StoreFiles>,
-    /// The queue of commits, and a channel whose closing stops the index thread.
-    commit_and_stop_senders: Option<(mpsc::Sender<QueuedCommit>, mpsc::Sender<()>)>,
-    threads: Vec<JoinHandle<()>>,
+    /// The queue of commits, and the thread that writes them.
+    writer: Option<(mpsc::Sender<QueuedCommit>, JoinHandle<()>)>,
     _lock: File,
 }
 
-fn open_file(path: &Path) -> io::Result<File> {
-    OpenOptions::new().read(true).write(true).create(true).truncate(false).open(path)
+/// Adds the changes of the frame that ends at `end` to the index, all at once.
+fn index_frame(index: &sled::Db, changes: Vec<KeyChange>, end: u64) -> io::Result<()> {
+    let mut batch = sled::Batch::default();
+    for (key, location) in changes {
+        match location {
+            Some(location) => batch.insert(key, &location[..]),
+            None => batch.remove(key),
+        }
+    }
+    batch.insert(INDEXED_POSITION_KEY, &end.to_le_bytes()[..]);
+    Ok(index.apply_batch(batch)?)
 }
 
 impl PaymentStore {
     /// Opens the directory, or returns `None` while another instance holds it.
     pub(crate) fn open(directory: &Path, keys: Option<&Keys>) -> io::Result<Option<Self>> {
-        fs::create_dir_all(directory)?;
-        let lock = open_file(&directory.join("lock"))?;
+        let disk = match RealDisk::open(directory) {
+            Err(OpenError::Locked { .. }) => return Ok(None),
+            opened => Arc::new(opened.map_err(io::Error::other)?),
+        };
+        // An instance of release 0.4.0 holds only this lock.
+        let lock = File::create(directory.join("lock"))?;
         match lock.try_lock() {
-            Ok(()) => {}
             Err(TryLockError::WouldBlock) => return Ok(None),
-            Err(TryLockError::Error(error)) => return Err(error),
+            locked => locked?,
         }
-        private_files::restrict_directory(directory, |entry| {
-            ["lock", "key", "journal", "index", "screening"].iter().any(|name| entry.ends_with(name))
-        })?;
-        let journal = directory.join("journal");
-        let cipher = Arc::new(StateCipher::open(directory, keys, !journal.try_exists()?)?);
-        fs::create_dir_all(&journal)?;
-        let journal = JournalSegments::open(journal, now_ms())?;
-        File::open(directory)?.sync_all()?;
+        private_files::restrict_directory(directory)?;
+        let cipher = StateCipher::open(&*disk, keys, !directory.join(journal::DIRECTORY).try_exists()?)?;
         let index = index::open(&directory.join("index"))?;
-        let indexed_journal_end =
-            index.get(INDEXED_POSITION_KEY)?.and_then(|bytes| <[u8; 8]>::try_from(&*bytes).ok());
-        let journal_end =
-            journal.replay(indexed_journal_end.map_or(0, u64::from_le_bytes), &mut |changes| {
-                changes.iter().try_for_each(|(key, location)| write_index_entry(&index, key, *location))
-            })?;
-        let unindexed_changes = Mutex::new(UnindexedChanges { journal_end, ..UnindexedChanges::default() });
-        let (journal_end, indexed_journal_end) = (Mutex::new(journal_end), Mutex::new(0));
-        let files = Arc::new(StoreFiles {
-            journal,
-            cipher,
-            journal_end,
-            index,
-            indexed_journal_end,
-            unindexed_changes,
-            first_write_error: OnceLock::new(),
-        });
-        let ((queue, commits), (running, stopped)) = (mpsc::channel(), mpsc::channel());
-        let (writer, indexer) = (files.clone(), files.clone());
-        let threads = vec![
-            thread::Builder::new().spawn(move || writer.record_failure(writer.write(&commits)))?,
-            thread::Builder::new().spawn(move || indexer.record_failure(indexer.maintain_index(&stopped)))?,
-        ];
-        Ok(Some(Self { files, commit_and_stop_senders: Some((queue, running)), threads, _lock: lock }))
+        let indexed = index.get(INDEXED_POSITION_KEY)?.map_or(0, |bytes| position_of(&bytes));
+        let (journal, end) =
+            Journal::open(disk, indexed, now_ms(), &mut |changes, end| index_frame(&index, changes, end))?;
+        let (journal_end, first_write_error) = (Mutex::new(end), OnceLock::new());
+        let files = Arc::new(StoreFiles { journal, cipher, journal_end, index, first_write_error });
+        let ((queue, commits), writer) = (mpsc::channel(), files.clone());
+        let thread =
+            thread::Builder::new().spawn(move || drop(writer.record_failure(writer.write(&commits))))?;
+        Ok(Some(Self { files, writer: Some((queue, thread)), _lock: lock }))
     }
 
     /// Queues an atomic set of writes.
     pub(crate) fn commit(&self, writes: Vec<StoreWrite>) -> PendingCommit {
         let (done, pending) = oneshot::channel();
-        if let Some((queue, _)) = &self.commit_and_stop_senders {
-            // If the writer has stopped, `done` is dropped, which fails the commit.
-            let _stopped = queue.send((writes, done));
-        }
+        // If the writer has stopped, `done` is dropped, which fails the commit.
+        let _stopped = self.writer.as_ref().map(|(queue, _)| queue.send((writes, done)));
         PendingCommit(pending)
     }
 
-    /// Closes the index of the store in `directory` before the process exits. It blocks all later updates of the index.
+    /// Makes an atomic set of writes durable, ahead of the queue. It blocks.
+    pub(crate) fn commit_blocking(&self, writes: Vec<StoreWrite>) -> io::Result<()> {
+        let mut entries = Vec::new();
+        self.files.encode(&mut entries, writes)?;
+        self.files.append(&mut self.files.journal_end.lock(), &entries, now_ms())
+    }
+
+    /// Closes the index of the store in `directory` before the process exits. It blocks all later commits.
     pub(crate) fn close_index(&self, directory: &Path) -> io::Result<()> {
-        std::mem::forget(self.files.indexed_journal_end.lock());
+        std::mem::forget(self.files.journal_end.lock());
         index::close(&self.files.index, &directory.join("index"))
     }
 
     /// Returns the error that stopped the store, if any.
-    pub(crate) fn fatal_error(&self) -> Option<&str> {
-        self.files.first_write_error.get().map(String::as_str)
+    pub(crate) fn check_not_failed(&self) -> io::Result<()> {
+        self.files.check_not_failed()
     }
 
     pub(crate) fn get(&self, table: StoreTable, key: &[u8]) -> io::Result<Option<Vec<u8>>> {
         let key = table.prefixed_key(key);
-        let record = self.files.find_value_location(&key)?.map(|location| self.files.journal.read(location));
-        record.map(|record| self.files.cipher.decrypt(&key, record?)).transpose()
+        let location = self.files.index.get(&key)?.filter(|location| self.files.is_retained(location));
+        location.map(|location| self.decrypt(&key, self.files.journal.read(&location)?)).transpose()
+    }
+
+    /// Decrypts a record that was stored under `name`.
+    pub(crate) fn decrypt(&self, name: &[u8], record: Vec<u8>) -> io::Result<Vec<u8>> {
+        self.files.cipher.decrypt(name, record)
     }
 
     /// Returns up to `limit` keys in order, beginning at `from`, that start with `prefix`.
@@ -215,24 +200,16 @@ impl PaymentStore {
         from: &[u8],
         limit: usize,
     ) -> io::Result<Vec<Vec<u8>>> {
-        let (prefix, from) = (table.prefixed_key(prefix), table.prefixed_key(from.max(prefix)));
-        let mut is_present = BTreeMap::new();
-        {
-            let recent = self.files.unindexed_changes.lock();
-            for changes in [&*recent.changes_being_indexed, &recent.newest_changes] {
-                let range = changes.range(from.clone()..).take_while(|(key, _)| key.starts_with(&prefix));
-                is_present.extend(range.map(|(key, location)| (key.clone(), location.is_some())));
-            }
-        }
-        for key in self.files.index.range(from..).keys().take(limit.saturating_add(is_present.len())) {
-            let key = key?;
-            if !key.starts_with(&prefix) {
+        let (first, prefix, mut keys) =
+            (table.prefixed_key(from.max(prefix)), table.prefixed_key(prefix), Vec::new());
+        for entry in self.files.index.range(first..) {
+            let (key, location) = entry?;
+            if keys.len() == limit || !key.starts_with(&prefix) {
                 break;
             }
-            is_present.entry(key.to_vec()).or_insert(true);
+            keys.extend(self.files.is_retained(&location).then(|| key[1..].to_vec()));
         }
-        let keys = is_present.into_iter().filter(|(_, is_present)| *is_present);
-        Ok(keys.take(limit).map(|(key, _)| key[1..].to_vec()).collect())
+        Ok(keys)
     }
 
     pub(crate) fn all_keys(&self, table: StoreTable) -> io::Result<Vec<Vec<u8>>> {
@@ -241,12 +218,7 @@ impl PaymentStore {
 
     /// Returns the time at which the journal begins: its creation, or the end of the part that retention has deleted.
     pub(crate) fn journal_start_ms(&self) -> i64 {
-        self.files.journal.oldest_created_ms()
-    }
-
-    /// Returns the directory's data key, for files other than the journal.
-    pub(crate) fn cipher(&self) -> Arc<StateCipher> {
-        self.files.cipher.clone()
+        self.files.journal.start().1
     }
 
     /// Returns the end of the part of the journal that was written before `before_ms` and can be deleted, if any.
@@ -254,7 +226,7 @@ impl PaymentStore {
         // The empty append starts a new segment if the last one is old. Otherwise an idle service's last segment would
         // never expire.
         self.files.append(&mut self.files.journal_end.lock(), &[], now_ms)?;
-        Ok(self.files.journal.expired_segments_end(before_ms))
+        Ok(self.files.journal.expired_end(before_ms))
     }
 
     /// Deletes the values before an [`Self::expired_journal_end`], except those with the `needed` keys. It blocks.
@@ -264,98 +236,70 @@ impl PaymentStore {
         needed: &[(StoreTable, Vec<u8>)],
     ) -> io::Result<()> {
         let files = &*self.files;
+        let expired =
+            |key: &[u8]| files.index.get(key).map(|found| found.filter(|at| position_of(at) < expired_end));
         for keys in needed.chunks(COMPACTION_BATCH_VALUES_MAX) {
             let (mut end, mut entries) = (files.journal_end.lock(), Vec::new());
             for key in keys.iter().map(|(table, key)| table.prefixed_key(key)) {
-                if let Some(old) =
-                    files.find_value_location(&key)?.filter(|location| location.position < expired_end)
-                {
-                    journal::encode(&mut entries, &key, Some(&files.journal.read(old)?))?;
+                if let Some(location) = expired(&key)?.filter(|location| files.is_retained(location)) {
+                    journal::encode(&mut entries, &key, Some(&files.journal.read(&location)?))?;
                 }
             }
             files.append(&mut end, &entries, now_ms())?;
         }
-        files.update_index()?;
-        let mut forget = |changes: Vec<KeyChange>| {
-            let _index = files.indexed_journal_end.lock();
+        files.journal.delete_before(expired_end, &mut |changes, _| {
+            let _no_commits = files.journal_end.lock();
             for (key, _) in changes {
-                if files.indexed_location(&key)?.is_some_and(|location| location.position < expired_end) {
-                    files.index.remove(key)?;
-                }
+                expired(&key)?.map(|_| files.index.remove(key)).transpose()?;
             }
             Ok(())
-        };
-        while files.journal.delete_oldest_segment(&mut forget, &|| Ok(files.index.flush().map(drop)?))?
-            < expired_end
-        {}
-        Ok(())
+        })
     }
 }
 
 impl Drop for PaymentStore {
     fn drop(&mut self) {
-        self.commit_and_stop_senders = None;
-        for thread in self.threads.drain(..) {
+        if let Some((queue, thread)) = self.writer.take() {
+            drop(queue);
             let _panicked = thread.join();
         }
     }
 }
 
-fn write_index_entry(index: &sled::Db, key: &[u8], location: Option<ValueLocation>) -> io::Result<()> {
-    match location {
-        Some(location) => index.insert(key, &location.to_bytes()[..])?,
-        None => index.remove(key)?,
-    };
-    Ok(())
-}
-
 impl StoreFiles {
-    fn record_failure(&self, result: io::Result<()>) {
-        if let Err(error) = result {
-            self.first_write_error.get_or_init(|| error.to_string());
-        }
+    /// Returns whether a value is still in the journal. After a kill, the index can have keys that retention removed.
+    fn is_retained(&self, location: &[u8]) -> bool {
+        position_of(location) >= self.journal.start().0
+    }
+
+    fn record_failure(&self, result: io::Result<()>) -> io::Result<()> {
+        result.inspect_err(|error| drop(self.first_write_error.set(error.to_string())))
     }
 
     fn check_not_failed(&self) -> io::Result<()> {
         self.first_write_error.get().map_or(Ok(()), |failure| Err(io::Error::other(failure.clone())))
     }
 
-    fn indexed_location(&self, key: &[u8]) -> io::Result<Option<ValueLocation>> {
-        Ok(self.index.get(key)?.and_then(|bytes| ValueLocation::from_bytes(&bytes)))
-    }
-
-    fn find_value_location(&self, key: &[u8]) -> io::Result<Option<ValueLocation>> {
-        let recent = {
-            let recent = self.unindexed_changes.lock();
-            recent.newest_changes.get(key).or_else(|| recent.changes_being_indexed.get(key)).copied()
-        };
-        recent.map_or_else(|| self.indexed_location(key), Ok)
+    fn encode(&self, entries: &mut Vec<u8>, writes: Vec<StoreWrite>) -> io::Result<()> {
+        writes.into_iter().try_for_each(|StoreWrite { key, value }| {
+            let record = value.map(|value| self.cipher.encrypt(&key, &value)).transpose()?;
+            journal::encode(entries, &key, record.as_deref())
+        })
     }
 
     /// Makes entries durable, and then visible. An error puts the store in its failed state.
     fn append(&self, end: &mut u64, entries: &[u8], now_ms: i64) -> io::Result<()> {
         self.check_not_failed()?;
-        let changes = self.journal.writable_segment(*end, now_ms).and_then(|segment| {
-            if entries.is_empty() { Ok(Vec::new()) } else { journal::append(&segment, end, entries) }
-        });
-        let changes = changes.inspect_err(|error| drop(self.first_write_error.set(error.to_string())))?;
-        let mut recent = self.unindexed_changes.lock();
-        recent.newest_changes.extend(changes);
-        recent.journal_end = *end;
-        Ok(())
+        let changes = self.journal.append(end, entries, now_ms);
+        self.record_failure(changes.and_then(|changes| index_frame(&self.index, changes, *end)))
     }
 
     /// Appends the queued commits until the queue closes or a write fails.
     fn write(&self, commits: &mpsc::Receiver<QueuedCommit>) -> io::Result<()> {
-        let mut entries = Vec::new();
         while let Ok(first) = commits.recv() {
-            let mut waiting = Vec::new();
-            entries.clear();
+            let (mut entries, mut waiting) = (Vec::new(), Vec::new());
             for (writes, done) in std::iter::once(first).chain(commits.try_iter()) {
-                for StoreWrite { key, value } in writes {
-                    let record = value.map(|value| self.cipher.encrypt(&key, &value)).transpose()?;
-                    journal::encode(&mut entries, &key, record.as_deref())?;
-                }
+                self.encode(&mut entries, writes)?;
                 waiting.push(done);
                 if entries.len() >= FRAME_BYTES_MAX {
                     break;
@@ -368,118 +312,99 @@ impl StoreFiles {
         }
         Ok(())
     }
-
-    fn maintain_index(&self, stopped: &mpsc::Receiver<()>) -> io::Result<()> {
-        while stopped.recv_timeout(INDEX_UPDATE_INTERVAL) == Err(RecvTimeoutError::Timeout) {
-            self.update_index()?;
-        }
-        Ok(())
-    }
-
-    /// Moves the recent changes to the index. An error puts the store in its failed state.
-    fn update_index(&self) -> io::Result<()> {
-        let mut indexed = self.indexed_journal_end.lock();
-        self.check_not_failed()?;
-        let (moving, end) = {
-            let mut recent = self.unindexed_changes.lock();
-            if recent.journal_end == *indexed {
-                return Ok(());
-            }
-            recent.changes_being_indexed = Arc::new(std::mem::take(&mut recent.newest_changes));
-            (recent.changes_being_indexed.clone(), recent.journal_end)
-        };
-        let write = || -> io::Result<()> {
-            moving.iter().try_for_each(|(key, location)| write_index_entry(&self.index, key, *location))?;
-            self.index.insert(INDEXED_POSITION_KEY, &end.to_le_bytes()[..])?;
-            Ok(self.index.flush().map(drop)?)
-        };
-        write().inspect_err(|error| drop(self.first_write_error.set(error.to_string())))?;
-        self.unindexed_changes.lock().changes_being_indexed = Arc::default();
-        *indexed = end;
-        Ok(())
-    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::fs;
 
-    /// Writes three commits, and returns the journal and its length after the second.
-    async fn sample_three_commit_journal() -> (Vec<u8>, usize) {
-        let directory = tempfile::tempdir().unwrap();
-        let store = PaymentStore::open(directory.path(), None).unwrap().unwrap();
-        let mut segments = fs::read_dir(directory.path().join("journal")).unwrap();
-        let (table, journal) = (StoreTable::Inbox, segments.next().unwrap().unwrap().path());
-        store.commit(vec![table.build_put(b"a", b"1".to_vec())]).wait_until_durable().await.unwrap();
-        store.commit(vec![table.build_put(b"b", b"2".to_vec())]).wait_until_durable().await.unwrap();
-        let second = fs::read(&journal).unwrap().len();
-        store
-            .commit(vec![table.delete(b"a"), table.build_put(b"c", b"3".to_vec())])
-            .wait_until_durable()
-            .await
-            .unwrap();
-        assert_eq!(store.all_keys(table).unwrap(), [b"b", b"c"]);
-        assert!(PaymentStore::open(directory.path(), None).unwrap().is_none(), "a second instance must wait");
-        (fs::read(&journal).unwrap(), second)
+    const TABLE: StoreTable = StoreTable::Inbox;
+    const DAY_MS: i64 = 100_000_000;
+
+    fn open(directory: &Path, keys: Option<&Keys>) -> PaymentStore {
+        PaymentStore::open(directory, keys).unwrap().unwrap()
     }
 
-    fn keys_after_restart(journal: &[u8]) -> io::Result<Vec<Vec<u8>>> {
-        let directory = tempfile::tempdir().unwrap();
-        StateCipher::open(directory.path(), None, true).unwrap();
-        fs::create_dir(directory.path().join("journal")).unwrap();
-        fs::write(directory.path().join("journal/00000000000000000000-0"), journal).unwrap();
-        PaymentStore::open(directory.path(), None)?.unwrap().all_keys(StoreTable::Inbox)
-    }
-
-    #[tokio::test]
-    async fn torn_commit_is_dropped_as_a_whole() {
-        let (journal, second) = sample_three_commit_journal().await;
-        assert_eq!(keys_after_restart(&journal).unwrap(), [b"b", b"c"]);
-        for length in [second, second + 7, second + 29, journal.len() - 1] {
-            assert_eq!(keys_after_restart(&journal[..length]).unwrap(), [b"a", b"b"], "cut at {length}");
-        }
-    }
-
-    #[tokio::test]
-    async fn index_is_rebuilt_from_all_segments_and_a_missing_one_is_reported() {
-        let (directory, table) = (tempfile::tempdir().unwrap(), StoreTable::Inbox);
-        let open = || PaymentStore::open(directory.path(), None).map(Option::unwrap);
-        let store = open().unwrap();
+    /// Writes the keys 1 to 3, each to a segment of its own.
+    fn write_three_days(store: &PaymentStore) {
         for day in 1..=3_u8 {
-            store.commit(vec![table.build_put(&[day], vec![day])]).wait_until_durable().await.unwrap();
-            store.expired_journal_end(0, now_ms() + i64::from(day) * 100_000_000).unwrap();
+            store.commit_blocking(vec![TABLE.build_put(&[day], vec![day])]).unwrap();
+            store.expired_journal_end(0, now_ms() + i64::from(day) * DAY_MS).unwrap();
         }
-        drop(store);
-        fs::remove_dir_all(directory.path().join("index")).unwrap();
-        let store = open().unwrap();
-        assert_eq!([1, 2, 3].map(|day| store.get(table, &[day]).unwrap().unwrap()), [[1], [2], [3]]);
-        drop(store);
-        let segments = fs::read_dir(directory.path().join("journal")).unwrap();
-        let mut segments: Vec<_> = segments.map(|entry| entry.unwrap().path()).collect();
-        segments.sort();
-        fs::remove_file(&segments[1]).unwrap();
-        assert_eq!(open().err().unwrap().kind(), io::ErrorKind::InvalidData);
     }
 
-    #[tokio::test]
-    async fn index_that_was_open_at_a_power_failure_is_not_trusted() {
-        let (directory, table) = (tempfile::tempdir().unwrap(), StoreTable::Inbox);
-        let open = || PaymentStore::open(directory.path(), None).unwrap().unwrap();
-        let store = open();
-        store.commit(vec![table.build_put(b"a", b"1".to_vec())]).wait_until_durable().await.unwrap();
-        store.files.update_index().unwrap();
-        // The indexed position reached the disk, and the key that it covers did not.
-        store.files.index.remove(table.prefixed_key(b"a")).unwrap();
-        store.files.index.flush().unwrap();
+    fn values(store: &PaymentStore) -> Vec<u8> {
+        store
+            .all_keys(TABLE)
+            .unwrap()
+            .iter()
+            .flat_map(|key| store.get(TABLE, key).unwrap().unwrap())
+            .collect()
+    }
+
+    #[test]
+    fn second_instance_of_either_release_must_wait() {
+        let directory = tempfile::tempdir().unwrap();
+        let (store, old_lock) =
+            (open(directory.path(), None), File::open(directory.path().join("lock")).unwrap());
+        assert!(
+            PaymentStore::open(directory.path(), None).unwrap().is_none() && old_lock.try_lock().is_err()
+        );
+        drop(store);
+        old_lock.lock().unwrap();
+        assert!(PaymentStore::open(directory.path(), None).unwrap().is_none());
+    }
+
+    #[test]
+    fn index_that_lost_its_latest_changes_or_is_missing_catches_up() {
+        let directory = tempfile::tempdir().unwrap();
+        let store = open(directory.path(), None);
+        write_three_days(&store);
+        let earlier: Vec<_> = store.files.index.iter().map(Result::unwrap).collect();
+        store.commit_blocking(vec![TABLE.delete(&[3]), TABLE.build_put(&[4], vec![4])]).unwrap();
+        let end = store.expired_journal_end(now_ms() + 2 * DAY_MS, now_ms()).unwrap().unwrap();
+        store.delete_expired_values(end, &[(TABLE, vec![2])]).unwrap();
+        assert_eq!(values(&store), [2, 4]);
+        store.files.index.clear().unwrap();
+        for (key, value) in earlier {
+            store.files.index.insert(key, value).unwrap();
+        }
+        drop(store);
+        assert_eq!(values(&open(directory.path(), None)), [2, 4]);
+        fs::remove_dir_all(directory.path().join("index")).unwrap();
+        assert_eq!(values(&open(directory.path(), None)), [2, 4]);
+    }
+
+    #[test]
+    fn index_that_was_open_at_a_power_failure_is_not_trusted() {
+        let directory = tempfile::tempdir().unwrap();
+        let store = open(directory.path(), None);
+        write_three_days(&store);
+        // The indexed position reached the disk, and a key that it covers did not.
+        store.files.index.remove(TABLE.prefixed_key(&[2])).unwrap();
         drop(store);
         fs::write(directory.path().join("index/mark"), "an earlier boot").unwrap();
-        assert_eq!(open().get(table, b"a").unwrap().unwrap(), b"1");
+        assert_eq!(values(&open(directory.path(), None)), [1, 2, 3]);
     }
 
-    #[tokio::test]
-    async fn corruption_before_the_last_commit_is_reported() {
-        let (mut journal, second) = sample_three_commit_journal().await;
-        journal[second - 1] ^= 1;
-        assert_eq!(keys_after_restart(&journal).unwrap_err().kind(), io::ErrorKind::InvalidData);
+    #[test]
+    fn backup_of_an_open_directory_is_a_verified_state_directory() {
+        let (directory, keys) = (tempfile::tempdir().unwrap(), Keys::read(&"1".repeat(64)).unwrap());
+        let path = |name: &str| directory.path().join(name);
+        let store = open(&path("state"), Some(&keys));
+        write_three_days(&store);
+        back_up(&path("state"), &path("first"), &keys).unwrap();
+        store.commit_blocking(vec![TABLE.delete(&[1])]).unwrap();
+        assert!(back_up(&path("state"), &path("first"), &keys).is_err(), "a backup is never overwritten");
+        assert!(PaymentStore::open(&path("first"), None).is_err(), "it needs the bank's key");
+        assert_eq!(values(&open(&path("first"), Some(&keys))), [1, 2, 3]);
+
+        let oldest =
+            fs::read_dir(path("state/journal")).unwrap().map(|entry| entry.unwrap().path()).min().unwrap();
+        let mut content = fs::read(&oldest).unwrap();
+        content[30] ^= 1;
+        fs::write(oldest, content).unwrap();
+        assert!(back_up(&path("state"), &path("second"), &keys).is_err() && !path("second").exists());
     }
 }

@@ -35,7 +35,7 @@ impl SchemeTransport {
                 let transport = HttpsTransport::new(url, *listen, ca, identity, client_name.as_deref())?;
                 Ok(Self::Https(Box::new(transport)))
             }
-            _ => Err(InterbankError::invalid(
+            _ => Err(InterbankError::field(
                 "transport",
                 "give inbox and outbox, or url, listen, ca, certificate and key",
             )),

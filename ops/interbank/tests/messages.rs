@@ -68,6 +68,7 @@ pub(crate) fn transfer(profile: &SchemeProfile) -> CreditTransfer {
             ..Party::default()
         },
         initiator: non_empty_string("Payroll Bureau"),
+        party_names: Vec::new(),
         purpose: non_empty_string("LOAN"),
         remittance: non_empty_string("first line\r\nsecond line"),
         creditor_reference: non_empty_string("RF18539007547034"),
@@ -180,6 +181,7 @@ fn essentials(mut message: IsoMessage, profile: &SchemeProfile) -> IsoMessage {
     message.via = if is_fednow { message.via } else { Agent::Unknown };
     let original = match &mut message.body {
         IsoMessageBody::Transfers(items) => {
+            items[0].party_names.clear();
             items[0].accepted_at.take_if(|_| is_fednow);
             return message;
         }

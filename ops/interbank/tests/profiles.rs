@@ -1,18 +1,18 @@
 //! Scheme profiles: loading, transfer checks, cycles and deadlines.
 
 use crate::messages::{TransferMutation, profile, transfer};
-use fen_interbank::iso::{AccountNumber, IsoMessageKind, StatusCode};
+use fen_interbank::iso::{AccountNumber, AddressPart, IsoMessageKind, StatusCode};
 use fen_interbank::scheme::{SchemeProfile, SettlementOutcome};
 use jiff::civil::date;
-use std::time::Duration;
+use std::num::NonZeroU32;
 
 #[test]
 fn profile_file_overrides_a_built_in_profile() {
     let text = "extends = 'fednow'\namount_max = '500'\n[clock]\nanswer_within_ms = 1000";
     let profile = SchemeProfile::parse(text).unwrap();
     assert_eq!(profile.amount_max, Some(50_000));
-    assert_eq!(profile.timeouts.incoming_payment_age_max(), Some(Duration::from_secs(1)));
-    assert_eq!(profile.timeouts.first_status_request_delay(), Duration::from_secs(25));
+    assert_eq!(profile.timeouts.answer_within_ms, NonZeroU32::new(1_000));
+    assert_eq!(profile.timeouts.status_request_after_ms.get(), 25_000);
     assert_eq!(profile.message_name(IsoMessageKind::Return), "pacs.004.001.10");
 }
 
@@ -60,6 +60,28 @@ fn transfers_are_checked_against_the_scheme() {
         let mut transfer = transfer(&sepa);
         change(&mut transfer);
         assert_eq!(sepa.check_transfer(&transfer).unwrap_err().code, code);
+    }
+}
+
+#[test]
+fn fednow_sends_and_quotes_only_an_address_with_postcode_town_and_state() {
+    let fednow = profile("fednow");
+    let mut valid = transfer(&fednow);
+    valid.debtor.address.truncate(1);
+    valid.debtor.ultimate = None;
+    assert_eq!(fednow.check_outgoing_transfer(&valid), Ok(()));
+    assert_eq!(fednow.quotable_party(valid.debtor.clone()), valid.debtor);
+    let changes: [TransferMutation; 4] = [
+        |transfer| drop(transfer.debtor.address_parts.remove(&AddressPart::Region)),
+        |transfer| drop(transfer.debtor.address_parts.insert(AddressPart::Town, "x".repeat(36))),
+        |transfer| transfer.debtor.address.push("Berlin".to_owned()),
+        |transfer| transfer.debtor.country = None,
+    ];
+    for change in changes {
+        let mut transfer = valid.clone();
+        change(&mut transfer);
+        assert_eq!(fednow.check_outgoing_transfer(&transfer).unwrap_err().code, "FF01");
+        assert!(fednow.quotable_party(transfer.debtor).address_parts.is_empty());
     }
 }
 

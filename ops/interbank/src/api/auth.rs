@@ -28,9 +28,7 @@ impl<'a> ApiCaller<'a> {
     ) -> Result<Self, InterbankError> {
         let caller =
             authorization.strip_prefix("Bearer ").and_then(|token| Self::from_token(users, token.trim()));
-        caller.ok_or_else(|| {
-            InterbankError::Unauthenticated("the bearer token is missing or unknown".to_owned())
-        })
+        caller.ok_or(InterbankError::Unauthenticated)
     }
 
     pub(super) fn authenticate_basic(
@@ -42,9 +40,7 @@ impl<'a> ApiCaller<'a> {
         let caller = credentials.split_once(':').and_then(|(name, token)| {
             Self::from_token(users, token).filter(|caller| caller.user.name == name)
         });
-        caller.ok_or_else(|| {
-            InterbankError::Unauthenticated("Log in with your name and your token.".to_owned())
-        })
+        caller.ok_or(InterbankError::Unauthenticated)
     }
 
     pub(super) fn name(&self) -> &str {
@@ -57,11 +53,9 @@ impl<'a> ApiCaller<'a> {
     }
 
     pub(super) fn require_role(&self, role: ApiRole) -> Result<(), InterbankError> {
-        if self.has_role(role) {
-            return Ok(());
-        }
-        let role = format!("{role:?}").to_lowercase();
-        Err(InterbankError::Forbidden(format!("{} does not have the role {role}", self.name())))
+        self.has_role(role)
+            .then_some(())
+            .ok_or_else(|| InterbankError::MissingRole { user: self.name().to_owned(), role })
     }
 
     /// Returns the CSRF token, which proves that a form comes from one of this user's pages.

@@ -59,7 +59,7 @@ pub(super) async fn handle_page_request(api: &InterbankApi, parts: &Parts, body:
             "Request failed",
             &html! { p role="alert" { (error) } },
         );
-        if matches!(error, InterbankError::Unauthenticated(_)) {
+        if matches!(error, InterbankError::Unauthenticated) {
             let challenge =
                 HeaderValue::from_static("Basic realm=\"Fen interbank payments\", charset=\"UTF-8\"");
             response.headers_mut().insert(header::WWW_AUTHENTICATE, challenge);
@@ -81,9 +81,7 @@ async fn route_page_request(
         caller.require_role(ApiRole::Payments)?;
         let fields = parse_form_fields(&String::from_utf8_lossy(&read_body(body, FORM_BYTES_MAX).await?))?;
         if fields.get("key") != Some(&caller.csrf_token()) {
-            return Err(InterbankError::Forbidden(
-                "The form is not from this site. Reload the page.".to_owned(),
-            ));
+            return Err(InterbankError::ForeignForm);
         }
         return submit(engine, &caller, &segments, fields).await;
     }
@@ -113,7 +111,7 @@ async fn route_page_request(
             render_page(200, &views::payment_title(&payment), &content)
         }
         ["messages", hash] => build_response(200, "text/plain; charset=utf-8", engine.load_message(hash)?),
-        _ => return Err(InterbankError::not_found("route")),
+        _ => return Err(InterbankError::NotFound("route")),
     })
 }
 
@@ -140,6 +138,6 @@ async fn submit(
             engine.perform_operation(id, operation, &request, caller.name()).await?;
             Ok(redirect_to_payment(id))
         }
-        _ => Err(InterbankError::not_found("route")),
+        _ => Err(InterbankError::NotFound("route")),
     }
 }

@@ -25,7 +25,7 @@ pub(super) fn parse_work_list_name(name: &str) -> Result<Option<WorkList>, Inter
     match WorkList::ALL.into_iter().find(|(_, other, _)| *other == name) {
         Some((list, ..)) => Ok(Some(list)),
         None if name == "all" => Ok(None),
-        None => Err(InterbankError::invalid(
+        None => Err(InterbankError::field(
             "list",
             "expected open, stalled, in_doubt, held, suspense, recalls, owed or all",
         )),
@@ -43,12 +43,12 @@ pub(super) async fn handle_payments_request(
     let mut query = parse_form_fields(parts.uri.query().unwrap_or_default())?;
     let limit = query.get("limit").map_or(Some(PAGE_LIMIT_DEFAULT), |text| text.parse().ok());
     let limit = limit.filter(|limit| *limit <= REQUEST_ITEMS_MAX);
-    let limit = limit.ok_or_else(|| InterbankError::invalid("limit", "expected a number up to 10,000"))?;
+    let limit = limit.ok_or(InterbankError::field("limit", "expected a number up to 10,000"))?;
     let value = match (parts.method.as_str(), segments) {
         ("POST", ["payments"]) if body.trim_ascii_start().starts_with(b"[") => {
             let orders: Vec<OrderRequest> = parse(&body)?;
             if orders.len() > REQUEST_ITEMS_MAX {
-                return Err(InterbankError::invalid("body", "a request has at most 10,000 orders"));
+                return Err(InterbankError::field("body", "a request has at most 10,000 orders"));
             }
             submit_orders(engine, orders, user).await.into()
         }
@@ -91,7 +91,7 @@ pub(super) async fn handle_payments_request(
         ("GET", ["reconciliations"]) => {
             json!({"reconciliations": engine.newest_records(StoreTable::Reconciliations, limit)?})
         }
-        _ => return Err(InterbankError::not_found("route")),
+        _ => return Err(InterbankError::NotFound("route")),
     };
     Ok(json_response(200, &value))
 }

@@ -14,7 +14,7 @@ use super::config::CardsConfig;
 use super::message::{CardMessage, CardMessageKind};
 use super::registry::{BankCardAccounts, CardState, WRITE_CONFLICT_ATTEMPTS_MAX};
 use super::transaction::{CardPostingPlan, CardStep, CardTransaction, DeclineReason};
-use crate::error::InterbankError;
+use crate::error::{Conflict, InterbankError, Unavailable};
 use crate::record_log::{
     AppendOutcome, RecordLog, RecordLogLedger, account_customer_number, hash_fields, split_high_low,
 };
@@ -44,7 +44,7 @@ fn encode(card: &CardState, step: &CardStep) -> Transfer {
         user_data_128: u128::from(message.message_id_hash) << 64 | message.amount,
         user_data_64: split_high_low(step.reserved_amount_after).1,
         user_data_32: u32::from_be_bytes([
-            step.decline_reason.map_or(0, |decline| decline as u8),
+            step.decline_reason.map_or(0, DeclineReason::number),
             kind,
             high,
             low,
@@ -67,7 +67,7 @@ fn decode(record: &Transfer) -> Option<CardStep> {
     };
     let decline_reason = match decline_reason {
         0 => None,
-        number => Some(DeclineReason::ALL.into_iter().find(|known| *known as u8 == number)?),
+        number => Some(DeclineReason::from_number(number)?),
     };
     Some(CardStep {
         message,
@@ -120,7 +120,7 @@ impl<'a> CardTransactionHistory<'a> {
 
     fn read_new_records(&mut self) -> Result<(), InterbankError> {
         for record in self.log.read_from_single_shard(self.ledger)? {
-            self.push(decode(&record).ok_or(InterbankError::UnreadableRecord(record.id))?);
+            self.push(decode(&record).ok_or(Unavailable::UnreadableRecord(record.id))?);
         }
         Ok(())
     }
@@ -231,7 +231,7 @@ impl<'a> CardTransactionHistory<'a> {
             }
             return Ok(appended != AppendOutcome::PositionTaken);
         }
-        Err(InterbankError::Unbookable)
+        Err(Unavailable::Unbookable.into())
     }
 
     /// Executes a message unless a step for it is already recorded. Returns the step with the resulting state, and
@@ -257,13 +257,13 @@ impl<'a> CardTransactionHistory<'a> {
                     let adjusted = entries.take_while(|(step, _)| step.message.is_adjustment()).last();
                     return Ok(((*step, adjusted.map_or(*state, |(_, state)| *state)), !is_new));
                 }
-                Some(_) => return Err(InterbankError::MessageIdTaken),
+                Some(_) => return Err(Conflict::MessageIdTaken.into()),
                 None if self.current_state().is_ambiguous_reversal(message) => {
-                    return Err(InterbankError::NothingToRelease);
+                    return Err(Conflict::NothingToRelease.into());
                 }
                 None => is_new = self.try_append_step(message, config)?,
             }
         }
-        Err(InterbankError::Contention)
+        Err(Unavailable::Contention.into())
     }
 }

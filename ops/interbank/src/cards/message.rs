@@ -1,7 +1,7 @@
 //! The messages of a card processor, and their validation.
 
 use super::config::parse_merchant_category;
-use crate::error::InterbankError;
+use crate::error::{InterbankError, Invalid};
 use crate::record_log::{hash_fields, split_high_low};
 use crate::request::check_identifier;
 use fen_terms::Currency;
@@ -122,11 +122,11 @@ fn parse_amount(text: &str, currency: Currency) -> Option<u128> {
 impl CardMessageRequest {
     /// Validates the message for a card in `currency`.
     pub(super) fn validate(&self, currency: Currency) -> Result<CardMessage, InterbankError> {
-        let invalid = |field, rule| InterbankError::InvalidField { field, rule };
+        let invalid = InterbankError::field;
         check_identifier("id", &self.id)?;
         let kind = self.kind;
         if self.currency.as_deref().map_or(self.amount.is_some(), |code| code != currency.code()) {
-            return Err(InterbankError::OtherCurrency(currency));
+            return Err(Invalid::Currency(currency).into());
         }
         let amount = match (&self.amount, kind) {
             (None, CardMessageKind::Reverse | CardMessageKind::Expire) => 0,
@@ -136,7 +136,7 @@ impl CardMessageRequest {
             }
             (Some(text), _) => parse_amount(text, currency)
                 .filter(|amount| *amount > 0 || kind == CardMessageKind::Authorise)
-                .ok_or(InterbankError::InvalidAmount(currency))?,
+                .ok_or(Invalid::Amount(currency))?,
         };
         let merchant_category = match &self.mcc {
             Some(text) => {

@@ -109,7 +109,7 @@ impl ModelPurchase {
             && (self.refunded > self.taken_back[0]
                 || (self.captured > 0 && (self.is_closed || self.approved > 0)))
             && (self.is_closed || unused <= 0)
-            && unused < amount.max(1)
+            && (amount == 0 || unused < amount)
     }
 
     /// Returns how much of the refunds the `reverse` messages take back.

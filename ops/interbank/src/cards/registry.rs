@@ -7,7 +7,7 @@
 use super::config::ProgrammeId;
 use super::token::CardToken;
 use crate::customer_account::is_customer_account;
-use crate::error::InterbankError;
+use crate::error::{Conflict, InterbankError, Unavailable};
 use crate::record_log::{
     AppendOutcome, RecordLog, RecordLogLedger, account_customer_number, hash_fields, split_high_low,
 };
@@ -61,7 +61,7 @@ impl BankCardAccounts {
             };
             for outcome in ledger.create_accounts(&[account])? {
                 if !matches!(outcome.status, CreateAccountStatus::Created | CreateAccountStatus::Exists) {
-                    return Err(InterbankError::AccountNotOpened(id, outcome.status));
+                    return Err(Unavailable::AccountNotOpened(id, outcome.status).into());
                 }
             }
         }
@@ -142,7 +142,7 @@ impl CardRegistry {
 
     /// Returns a card, and the end of its status log.
     fn read(&self, token: CardToken) -> Result<(CardState, RecordLog), InterbankError> {
-        let card = self.find_registration(token)?.ok_or_else(|| InterbankError::not_found("card"))?;
+        let card = self.find_registration(token)?.ok_or(InterbankError::NotFound("card"))?;
         let mut log = card.card_status_log();
         let is_blocked =
             log.read_from_single_shard(&*self.ledger)?.last().is_some_and(|record| record.user_data_32 != 0);
@@ -164,7 +164,7 @@ impl CardRegistry {
         let rule = "must be a customer's, in an ISO 4217 currency, with a balance limit";
         let found = ledger.account(account)?.filter(is_customer_account);
         let currency = found.and_then(|found| Currency::from_number(found.ledger.get()));
-        let currency = currency.ok_or(InterbankError::InvalidField { field: "account", rule })?;
+        let currency = currency.ok_or(InterbankError::field("account", rule))?;
         BankCardAccounts::open(ledger, currency)?;
         let record = Transfer {
             user_data_128: account.get(),
@@ -176,7 +176,7 @@ impl CardRegistry {
         Self::registration_log(token).append(ledger, &record, &[])?;
         let card = Some(self.load(token)?);
         card.filter(|card| (card.account, card.programme) == (account, programme))
-            .ok_or(InterbankError::CardTaken)
+            .ok_or(Conflict::CardTaken.into())
     }
 
     pub(super) fn set_blocked(
@@ -194,6 +194,6 @@ impl CardRegistry {
                 return Ok(CardState { is_blocked, ..card });
             }
         }
-        Err(InterbankError::Contention)
+        Err(Unavailable::Contention.into())
     }
 }

@@ -186,7 +186,7 @@ impl TestBank {
         });
         let (status, response) = send_to_new_instance(connection.clone(), "POST", "/messages", message);
         let is_answered = status == 200 || (status == 409 && message["type"] == "reverse");
-        assert!(is_answered || response["error"]["message"] == "killed", "{message}: {response}");
+        assert!(is_answered || response["error"]["message"] == "ledger: killed", "{message}: {response}");
         let overtaking = connection.other_instance_responses.lock().clone();
         (is_answered.then_some(response), overtaking)
     }

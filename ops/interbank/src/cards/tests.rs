@@ -132,9 +132,11 @@ fn refund_of_a_purchase_is_reversed_only_by_name() {
 
 #[test]
 fn capture_is_reversed_only_by_name() {
-    for (capture, euros) in [("capture", 80), ("capture", 0), ("final", 80), ("present", 30)] {
+    for (approved, capture, euros) in
+        [(80, "capture", 80), (80, "capture", 0), (80, "final", 80), (80, "present", 30), (100, "final", 0)]
+    {
         let bank = TestBank::with_balance(100);
-        bank.send(&unrestricted_card_message("1", "authorise", 80));
+        bank.send(&unrestricted_card_message("1", "authorise", approved));
         bank.send(&unrestricted_card_message("2", capture, 80));
         let reversal = unrestricted_card_message("3", "reverse", euros);
         assert_eq!(bank.send_request("POST", "/messages", &reversal).0, 409, "{capture} {euros}");

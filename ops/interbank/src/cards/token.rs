@@ -1,6 +1,6 @@
 //! Card tokens. A token is an opaque string from the processor, and only its hash reaches the ledger.
 
-use crate::error::InterbankError;
+use crate::error::{InterbankError, Invalid};
 use crate::record_log::hash_fields;
 use crate::request::check_identifier;
 
@@ -39,7 +39,7 @@ pub(super) fn looks_like_card_number(text: &str) -> bool {
 impl CardToken {
     pub(super) fn parse(text: &str) -> Result<Self, InterbankError> {
         if looks_like_card_number(text) {
-            return Err(InterbankError::CardNumber);
+            return Err(Invalid::CardNumber.into());
         }
         check_identifier("card", text)?;
         Ok(Self(hash_fields(&[b"card", text.as_bytes()])))

@@ -13,36 +13,24 @@
 use super::config::CardTerms;
 use super::message::{AMOUNT_MAX, CardMessage, CardMessageKind};
 use fen_book::CreateTransferStatus as Status;
-use serde::Serialize;
 use std::cmp::Ordering;
 
-/// The reason for declining a request. The numbers are stored in the ledger.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize)]
-#[serde(rename_all = "snake_case")]
-pub(super) enum DeclineReason {
-    InsufficientFunds = 1,
-    CardBlocked = 2,
-    CategoryNotAllowed = 3,
-    ExceedsLimit = 4,
-    AccountRestricted = 5,
-    TransactionClosed = 6,
-    AlreadyAuthorised = 7,
-    /// The ledger rejected an earlier delivery, whose reason was lost before it was recorded.
-    DoNotHonour = 8,
+fen_terms::named! {
+    /// The reason for declining a request. The numbers are stored in the ledger.
+    DeclineReason {
+        InsufficientFunds = 1, "insufficient_funds";
+        CardBlocked = 2, "card_blocked";
+        CategoryNotAllowed = 3, "category_not_allowed";
+        ExceedsLimit = 4, "exceeds_limit";
+        AccountRestricted = 5, "account_restricted";
+        TransactionClosed = 6, "transaction_closed";
+        AlreadyAuthorised = 7, "already_authorised";
+        /// The ledger rejected an earlier delivery, whose reason was lost before it was recorded.
+        DoNotHonour = 8, "do_not_honour";
+    }
 }
 
 impl DeclineReason {
-    pub(super) const ALL: [Self; 8] = [
-        Self::InsufficientFunds,
-        Self::CardBlocked,
-        Self::CategoryNotAllowed,
-        Self::ExceedsLimit,
-        Self::AccountRestricted,
-        Self::TransactionClosed,
-        Self::AlreadyAuthorised,
-        Self::DoNotHonour,
-    ];
-
     /// Classifies the ledger's rejection of a reservation.
     pub(super) fn from_transfer_status(status: Status) -> Self {
         const LIMIT_EXCEEDED_STATUSES: [Status; 7] = [
@@ -227,7 +215,8 @@ impl CardTransaction {
             && self.purchased_amount == 0
             && (is_captured || self.refunded_amount > self.refund_reversed_amount)
             && self.capturable_amount() == 0
-            && self.approved_amount < self.captured_amount + self.reversed_amount + message.amount.max(1)
+            && (message.is_final
+                || self.approved_amount < self.captured_amount + self.reversed_amount + message.amount)
     }
 
     /// Returns the plan that records a message and moves nothing.

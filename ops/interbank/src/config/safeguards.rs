@@ -1,12 +1,20 @@
-//! The three settings that have no default: each must be set, or turned off by name.
+//! The three settings that have no default, except in a trial: each must be set, or turned off by name.
 
-use crate::error::InterbankError;
+use super::{InterbankConfig, normalize_bank_id};
+use crate::error::{InterbankError, Invalid};
 use crate::screening::ScreeningConfig;
 use fen_payments::values;
 use fen_terms::Currency;
-use toml::Value;
+use std::net::SocketAddr;
 
 const OFF: &str = "off";
+/// The fictitious bank and clearing house with which the test clearing house works, as BICs and as routing numbers.
+const TRIAL_IDS: [[&str; 2]; 2] = [["FENBDEFF", "CLRHDEFF"], ["123456780", "000000013"]];
+const ADVICE: [&str; 3] = [
+    r#"position_limit: how far the position may be negative. Set an amount such as "0.00", or position_limit = "off"."#,
+    r#"approve_above: a larger order needs a second user. Set an amount such as "10000.00", or approve_above = "off"."#,
+    r#"screening: checks payments against sanctions lists. Add the table [screening] at the end, or screening = "off"."#,
+];
 
 /// The checks that stand between an order and the clearing house. `None` means turned off.
 #[derive(Debug)]
@@ -16,61 +24,38 @@ pub(crate) struct Safeguards {
     pub(crate) screening: Option<ScreeningConfig>,
 }
 
-/// The settings as the file has them.
-#[derive(Clone, Copy)]
-pub(super) struct SafeguardSettings<'a> {
-    pub(super) position_limit: Option<&'a str>,
-    pub(super) approve_above: Option<&'a str>,
-    pub(super) screening: Option<&'a Value>,
-}
-
-impl SafeguardSettings<'_> {
-    pub(super) fn parse(self, currency: Currency) -> Result<Safeguards, InterbankError> {
-        let (Some(position_limit), Some(approve_above), Some(screening)) =
-            (self.position_limit, self.approve_above, self.screening)
-        else {
-            return Err(self.missing_settings_error());
-        };
-        let amount = |key: &str, text: &str| {
-            let minor = (text != OFF).then(|| values::parse_scaled_decimal(text, currency.decimals()));
-            minor.transpose().map_err(|cause| {
-                InterbankError::invalid(key, format!("expected an amount or \"{OFF}\": {cause}"))
-            })
-        };
-        let screening =
-            (screening.as_str() != Some(OFF)).then(|| screening.clone().try_into::<ScreeningConfig>());
-        Ok(Safeguards {
-            position_limit: amount("position_limit", position_limit)?,
-            approval_threshold: amount("approve_above", approve_above)?,
-            screening: screening.transpose().map_err(|cause| {
-                InterbankError::invalid("screening", format!("expected a table or \"{OFF}\": {cause}"))
-            })?,
-        })
+impl InterbankConfig {
+    /// Returns whether neither side is real: the ledger is a plaintext cluster on this machine, which is open to every
+    /// caller, and each message names a bank and a clearing house that no scheme has.
+    pub(super) fn is_trial(&self) -> bool {
+        let is_local = |address: &String| address.parse().is_ok_and(|at: SocketAddr| at.ip().is_loopback());
+        self.certificates.is_none()
+            && self.cluster_addresses.iter().all(is_local)
+            && TRIAL_IDS.contains(&[&self.own_bank_id, &self.clearing_house].map(|id| normalize_bank_id(id)))
     }
 
-    fn missing_settings_error(self) -> InterbankError {
-        let settings = [
-            (
-                self.position_limit.is_none(),
-                "position_limit: how far the settlement position may be negative. \
-                 Set position_limit = \"0.00\" or another amount, or position_limit = \"off\".",
-            ),
-            (
-                self.approve_above.is_none(),
-                "approve_above: a larger order needs a second user's approval. \
-                 Set approve_above = \"10000.00\" or another amount, or approve_above = \"off\".",
-            ),
-            (
-                self.screening.is_none(),
-                "screening: checks payments against sanctions lists. \
-                 Add the table [screening] at the end, or set screening = \"off\".",
-            ),
-        ];
-        let missing: Vec<_> =
-            settings.into_iter().filter_map(|(is_missing, advice)| is_missing.then_some(advice)).collect();
-        InterbankError::Invalid(format!(
-            "the configuration lacks settings that have no default. Put keys above its first table.\n  {}",
-            missing.join("\n  ")
-        ))
+    pub(super) fn parse_safeguards(&self, currency: Currency) -> Result<Safeguards, InterbankError> {
+        let is_set = [self.position_limit.is_some(), self.approve_above.is_some(), self.screening.is_some()];
+        if is_set.contains(&false) && !self.is_trial() {
+            let advice =
+                ADVICE.into_iter().zip(is_set).filter_map(|(advice, is_set)| (!is_set).then_some(advice));
+            return Err(Invalid::MissingSafeguards(advice.collect()).into());
+        }
+        let amount = |key: &str, text: Option<&str>| {
+            let minor = text
+                .filter(|text| *text != OFF)
+                .map(|text| values::parse_scaled_decimal(text, currency.decimals()));
+            minor
+                .transpose()
+                .map_err(|cause| InterbankError::invalid(format!("{key}, an amount or \"{OFF}\""), cause))
+        };
+        let screening = self.screening.clone().filter(|value| value.as_str() != Some(OFF));
+        let screening = screening.map(toml::Value::try_into).transpose();
+        Ok(Safeguards {
+            position_limit: amount("position_limit", self.position_limit.as_deref())?,
+            approval_threshold: amount("approve_above", self.approve_above.as_deref())?,
+            screening: screening
+                .map_err(|cause| InterbankError::invalid("screening, a table or \"off\"", cause))?,
+        })
     }
 }

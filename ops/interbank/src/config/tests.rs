@@ -57,6 +57,22 @@ fn only_the_word_off_turns_a_safeguard_off() {
 }
 
 #[test]
+fn safeguards_are_optional_only_if_both_the_ledger_and_the_scheme_are_for_trials() {
+    let trial = "cluster = ['127.0.0.1:7001']\nstate = 's'\nscheme = 'batch'\nbank = 'FENBDEFFXXX'
+        clearing_house = 'CLRHDEFFXXX'\ntransport = {}\naccounts = { settlement = 1, in_doubt = 2, suspense = 3 }\n";
+    let on = load_file(&format!("{trial}approve_above = '5.00'")).unwrap();
+    assert_eq!((on.position_limit, on.approval_threshold, on.screening.is_some()), (None, Some(500), false));
+    for (from, to) in [
+        ("FENB", "COBA"),
+        ("CLRH", "MARK"),
+        ("7001'", "7001', '10.0.0.1:7001'"),
+        ("state =", "certificates = 'c'\nstate ="),
+    ] {
+        assert!(load_file(&trial.replace(from, to)).unwrap_err().to_string().contains("no default"), "{to}");
+    }
+}
+
+#[test]
 fn example_turns_every_safeguard_on() {
     let on = load_file(include_str!("../../../examples/interbank.toml")).unwrap();
     assert!(on.position_limit.is_some() && on.approval_threshold.is_some() && on.screening.is_some());

@@ -103,16 +103,21 @@ fn posting_status(payment: &PaymentRecord) -> Option<StatusCode> {
 }
 
 impl PaymentEngine {
+    /// Returns a party in the scheme's characters.
     fn to_iso_party(&self, party: &PaymentParty) -> iso::Party {
         let profile = &self.rules.scheme_profile;
         let bank = Some(&party.bank).filter(|bank| profile.is_valid_bank_id(bank));
         iso::Party {
-            name: Some(party.name.clone()).filter(|name| !name.is_empty()),
+            name: Some(profile.transliterate(&party.name)).filter(|name| !name.is_empty()),
             account: (!party.account.is_empty()).then(|| iso::AccountNumber::parse(&party.account)),
             agent: bank.map_or_default(|bank| profile.agent_from_id(bank)),
             country: party.country.clone(),
-            address: party.address.clone(),
-            address_parts: party.address_parts.clone(),
+            address: party.address.iter().map(|line| profile.transliterate(line)).collect(),
+            address_parts: party
+                .address_parts
+                .iter()
+                .map(|(part, text)| (*part, profile.transliterate(text)))
+                .collect(),
             ultimate: party.ultimate.as_deref().map(|ultimate| Box::new(self.to_iso_party(ultimate))),
         }
     }
@@ -132,7 +137,8 @@ impl PaymentEngine {
             creditor: self.to_iso_party(&terms.creditor),
             initiator: None,
             purpose: payment.loan.map(|_| "LOAN".to_owned()),
-            remittance: terms.remittance.clone(),
+            remittance: terms.remittance.as_deref().map(|text| self.rules.scheme_profile.transliterate(text)),
+            party_names: Vec::new(),
             creditor_reference: terms.reference.clone(),
         }
     }
@@ -150,8 +156,8 @@ impl PaymentEngine {
             amount: Some(payment.currency_amount()),
             settlement_date: payment.settlement_date(),
             sent_at: Some(timestamp_from_ms(references.original_ms.unwrap_or(payment.sent_ms))),
-            debtor: self.to_iso_party(&payment.terms.debtor),
-            creditor: self.to_iso_party(&payment.terms.creditor),
+            debtor: profile.quotable_party(self.to_iso_party(&payment.terms.debtor)),
+            creditor: profile.quotable_party(self.to_iso_party(&payment.terms.creditor)),
         }
     }
 
@@ -167,13 +173,29 @@ impl PaymentEngine {
         iso::IsoMessage { id, created_at, from: profile.agent_from_id(own_bank_id), to, via, body }
     }
 
-    /// Gives an outgoing payment the id of its message. A date in it is the reservation's, so that a payment that the
-    /// journal has lost is never sent under a second id.
+    /// Proposes the time whose date is in the id of an outgoing payment's message. The ledger keeps the first proposal, so
+    /// that a payment that the journal has lost is never sent under a second id.
+    ///
+    /// Most payments leave when they are reserved, and need no record. One that was held proposes the time of its release.
+    /// One whose reservation is found in the ledger may have left at once, and so proposes the time of that.
+    pub(super) async fn fix_message_time(
+        &self,
+        payment: &mut PaymentRecord,
+        time_ms: i64,
+    ) -> Result<(), InterbankError> {
+        if payment.kind.is_outgoing() && self.rules.scheme_profile.wire_format.is_fednow() {
+            payment.follow_up.message_time_ms = self.ledger.record_message_time(payment.id, time_ms).await?;
+        }
+        Ok(())
+    }
+
+    /// Gives an outgoing payment the id of its message.
     pub(super) fn assign_message_id(&self, edit: &mut PaymentEdit<'_>) {
         let (payment, profile) = (&mut edit.payment, &self.rules.scheme_profile);
         if payment.kind.is_outgoing() && profile.wire_format.is_fednow() {
-            let (reserved, id) = (timestamp_from_ms(payment.created_ms), payment.id.to_string());
-            payment.references.message_id = profile.message_id(&self.rules.own_bank_id, reserved, &id);
+            let time = timestamp_from_ms(payment.follow_up.message_time_ms.unwrap_or(payment.created_ms));
+            let id = payment.id.to_string();
+            payment.references.message_id = profile.message_id(&self.rules.own_bank_id, time, &id);
             payment.references.instruction_id = payment.order_id.is_some().then_some(id);
             self.stage_index_entries(edit);
         }
@@ -199,7 +221,8 @@ impl PaymentEngine {
         let (name, id) = (body.kind().name(), payment.references.message_id.clone());
         let message =
             iso::IsoMessage { id, created_at, ..self.new_message(&payment.counterparty().bank, body) };
-        let hash = self.stage_outgoing_message(&mut edit.staged_changes, &message)?;
+        let hash = self.stage_outgoing_message(&mut edit.staged_changes, &message);
+        let hash = hash.map_err(|error| InterbankError::invalid(name, error))?;
         payment.add_message_to_history(format!("Sent to the clearing house ({name})"), &hash);
         Ok(())
     }

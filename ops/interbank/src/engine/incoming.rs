@@ -333,6 +333,9 @@ impl PaymentEngine {
             settlement_date: transfer.settlement_date.map(|date| date.to_string()),
             original_ms: Some(transfer.accepted_at.map_or(source.created_ms, Timestamp::as_millisecond)),
         };
+        let own_names = payment.terms.party_names();
+        let further_names = transfer.party_names.iter().filter(|name| !own_names.contains(&name.as_str()));
+        payment.follow_up.quoted_names = further_names.cloned().collect();
         payment.add_message_to_history("Received from the clearing house (pacs.008)", source.hash);
         payment.id = self.incoming_payment_id(&payment, id_for(source.id), original_ms).await?;
         Ok(payment)
@@ -347,10 +350,8 @@ impl PaymentEngine {
                 "it is not from another bank to this one",
             ));
         }
-        let age_ms = transfer.accepted_at.and_then(|at| u128::try_from(now_ms() - at.as_millisecond()).ok());
-        if age_ms
-            .zip(rules.scheme_profile.timeouts.incoming_payment_age_max())
-            .is_some_and(|(age, limit)| age > limit.as_millis())
+        if let Some((at, limit)) = transfer.accepted_at.zip(rules.scheme_profile.timeouts.answer_within_ms)
+            && now_ms() - at.as_millisecond() > limit.get().into()
         {
             return Err(PaymentReason::new(
                 reason::CREDITOR_BANK_TIMEOUT,

@@ -2,7 +2,7 @@
 
 use super::orders::normalize_account_number;
 use super::{EngineFuture, PaymentEdit, PaymentEngine};
-use crate::error::InterbankError;
+use crate::error::{Conflict, InterbankError, Invalid};
 use crate::ids::PaymentId;
 use crate::iso::reason;
 use crate::machine::{CreditTarget, PaymentEvent, PaymentPhase};
@@ -33,15 +33,16 @@ impl OperationRequest {
     ) -> Result<&'a str, InterbankError> {
         let code = self.reason.as_deref().unwrap_or(default);
         if code.len() != 4 || !code.bytes().all(|c| c.is_ascii_uppercase() || c.is_ascii_digit()) {
-            return Err(InterbankError::invalid("reason", "expected an ISO 20022 reason code, such as DUPL"));
+            return Err(InterbankError::field("reason", "expected an ISO 20022 reason code, such as DUPL"));
         }
-        let other = || InterbankError::invalid("reason", format!("the scheme allows {}", allowed.join(", ")));
-        is_allowed_reason(allowed, code).then_some(code).ok_or_else(other)
+        is_allowed_reason(allowed, code)
+            .then_some(code)
+            .ok_or_else(|| Invalid::Reason(allowed.to_vec()).into())
     }
 }
 
-fn ensure_or_conflict(condition: bool, conflict: &str) -> Result<(), InterbankError> {
-    if condition { Ok(()) } else { Err(InterbankError::Conflict(conflict.to_owned())) }
+fn require_state(holds: bool, state: &'static str) -> Result<(), Conflict> {
+    holds.then_some(()).ok_or(Conflict::State(state))
 }
 
 impl PaymentEngine {
@@ -61,24 +62,29 @@ impl PaymentEngine {
             let recall = recall.map(|recall| recall.status);
             match operation {
                 "return" => {
-                    self.start_return(&mut edit, request.parse_reason_code("MS02", &[])?, user).await?;
+                    self.start_return(
+                        &mut edit,
+                        request.parse_reason_code("MS02", &reasons.payment_return)?,
+                        user,
+                    )
+                    .await?;
                 }
                 "recall" => {
                     self.start_recall(&mut edit, request.parse_reason_code("", &reasons.recall)?, user)?;
                 }
                 "accept-recall" => {
-                    ensure_or_conflict(
+                    require_state(
                         matches!(recall, Some(RecallStatus::Open | RecallStatus::Accepted)),
-                        "there is no open recall",
+                        "under recall",
                     )?;
                     self.start_return(&mut edit, reason::FOLLOWING_RECALL, user).await?;
                 }
                 "reject-recall" => {
-                    ensure_or_conflict(
+                    require_state(
                         matches!(recall, Some(RecallStatus::Open | RecallStatus::Rejected)),
-                        "there is no open recall",
+                        "under recall",
                     )?;
-                    ensure_or_conflict(payment.pending_return().is_none(), "a return is in progress")?;
+                    require_state(payment.pending_return().is_none(), "without a return in progress")?;
                     let code =
                         request.parse_reason_code(reason::CUSTOMER_DECISION, &reasons.recall_rejection)?;
                     if recall == Some(RecallStatus::Open) {
@@ -90,7 +96,7 @@ impl PaymentEngine {
                 "approve" => self.approve_payment(&mut edit, user)?,
                 "cancel" => self.cancel_held_payment(&mut edit, user)?,
                 "resolve" => self.resolve_in_doubt_payment(&mut edit, request, user)?,
-                _ => return Err(InterbankError::NotFound(format!("there is no operation '{operation}'"))),
+                _ => return Err(InterbankError::NotFound("operation")),
             }
             self.commit(&mut edit).await?;
             Ok(edit.payment)
@@ -102,9 +108,9 @@ impl PaymentEngine {
         if payment.follow_up.approved_by.is_some() {
             return Ok(());
         }
-        ensure_or_conflict(payment.state.phase == PaymentPhase::Held, "the payment is not held")?;
+        require_state(payment.state.phase == PaymentPhase::Held, "held")?;
         if payment.ordered_by.as_deref() == Some(user) {
-            return Err(InterbankError::Forbidden("another user must approve this order".to_owned()));
+            return Err(InterbankError::OwnProposal);
         }
         payment.follow_up.approved_by = Some(user.to_owned());
         payment.add_history_line(format!("Approved by {user}"));
@@ -115,10 +121,7 @@ impl PaymentEngine {
     fn cancel_held_payment(&self, edit: &mut PaymentEdit<'_>, user: &str) -> Result<(), InterbankError> {
         let payment = &mut edit.payment;
         if payment.state.phase != PaymentPhase::Rejected {
-            ensure_or_conflict(
-                payment.state.phase == PaymentPhase::Held,
-                "only a held payment can be cancelled",
-            )?;
+            require_state(payment.state.phase == PaymentPhase::Held, "held")?;
             payment.reason =
                 Some(PaymentReason::new(reason::CUSTOMER_DECISION, format!("cancelled by {user}")));
             payment.add_history_line(format!("Cancelled by {user}"));
@@ -139,21 +142,20 @@ impl PaymentEngine {
         let (is_settled, event) = match outcome {
             "settled" => (true, PaymentEvent::Settled),
             "rejected" => (false, PaymentEvent::RejectedByClearingHouse),
-            _ => return Err(InterbankError::invalid("outcome", "expected settled or rejected")),
+            _ => return Err(InterbankError::field("outcome", "expected settled or rejected")),
         };
         let evidence = request
             .evidence
             .as_deref()
             .filter(|text| (1..=RESOLUTION_EVIDENCE_BYTES_MAX).contains(&text.trim().len()));
-        let evidence =
-            evidence.ok_or_else(|| InterbankError::invalid("evidence", "expected 1 to 1,000 bytes"))?;
+        let evidence = evidence.ok_or(InterbankError::field("evidence", "expected 1 to 1,000 bytes"))?;
         let payment = &mut edit.payment;
         let is_known =
             if is_settled { payment.state.is_posted_to_settlement() } else { payment.state.is_rejected() };
         if is_known {
             return Ok(());
         }
-        ensure_or_conflict(payment.state.is_in_doubt(), "the payment is not in doubt")?;
+        require_state(payment.state.is_in_doubt(), "in doubt")?;
         let proposal = payment.follow_up.proposed_outcome.take();
         if proposal.is_some_and(|proposal| proposal.is_settled == is_settled && proposal.proposed_by != user)
         {
@@ -191,32 +193,28 @@ impl PaymentEngine {
                 let facts = self.ledger.fetch_loan_payment_details(loan).await?;
                 (facts.map(|facts| facts.account), Some(loan))
             }
-            _ => return Err(InterbankError::Invalid("give either an account or a loan".to_owned())),
+            _ => return Err(InterbankError::field("account", "give either it or a loan")),
         };
         let account = account.filter(|account| *account != self.rules.accounts.suspense);
-        let account = account
-            .ok_or_else(|| InterbankError::Invalid("no customer has this account or loan".to_owned()))?
-            .get();
+        let account =
+            account.ok_or(InterbankError::field("account", "no customer has this account or loan"))?.get();
         self.adopt_unrecorded_movements(edit).await?;
         let payment = &mut edit.payment;
         if payment.state.phase == PaymentPhase::Credited && (payment.account, payment.loan) == (account, loan)
         {
             return Ok(());
         }
-        ensure_or_conflict(
-            payment.is_in_suspense() && payment.pending_return().is_none(),
-            "the money is not in suspense",
-        )?;
+        require_state(payment.is_in_suspense() && payment.pending_return().is_none(), "in suspense")?;
         (payment.account, payment.loan) = (account, loan);
         if let (_, Some(reason)) = self.screen_parties(payment)? {
-            return Err(InterbankError::Conflict(reason.text));
+            return Err(Conflict::NotAssigned(reason).into());
         }
         let target = loan.map_or_else(|| format!("account {account}"), |loan| format!("loan {loan}"));
         payment.add_history_line(format!("Assigned to {target} by {user}"));
         self.release_from_suspense(edit);
         self.commit(edit).await?;
-        let problem = edit.payment.reason.as_ref().map_or("", |reason| &reason.text);
-        ensure_or_conflict(!edit.payment.is_in_suspense(), problem)
+        let problem = edit.payment.reason.clone().filter(|_| edit.payment.is_in_suspense());
+        problem.map_or(Ok(()), |reason| Err(Conflict::NotAssigned(reason).into()))
     }
 
     pub(super) fn release_from_suspense(&self, edit: &mut PaymentEdit<'_>) {

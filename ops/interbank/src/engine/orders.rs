@@ -3,7 +3,7 @@
 //! **Invariant.** Every order passes through here. Its payer is a customer, and has the name in that customer's record.
 
 use super::{EngineFuture, PaymentEdit, PaymentEngine};
-use crate::error::InterbankError;
+use crate::error::{Conflict, InterbankError, Invalid};
 use crate::ids::{self, PaymentId};
 use crate::iso::{NOT_PROVIDED, reason};
 use crate::machine::{PaymentEvent, PaymentPosting, PaymentState};
@@ -43,12 +43,10 @@ pub(super) fn normalize_account_number(text: &str) -> String {
     if values::account_id_from_iban(&compact).is_ok() { compact } else { text.trim().to_owned() }
 }
 
-fn payer_is_no_customer_error() -> InterbankError {
-    InterbankError::invalid(
-        "debtor.account",
-        "no customer has this account; the bank's own accounts, which have no balance limit, cannot pay",
-    )
-}
+const PAYER_IS_NO_CUSTOMER: InterbankError = InterbankError::field(
+    "debtor.account",
+    "no customer has this account; the bank's own accounts, which have no balance limit, cannot pay",
+);
 
 impl PaymentEngine {
     /// Accepts an order, or returns the payment that an earlier order with its id created.
@@ -64,18 +62,11 @@ impl PaymentEngine {
                 // A retry gets the first outcome, even if the customer has been renamed or erased since.
                 payment.terms.debtor.name.clone_from(&earlier.terms.debtor.name);
                 let is_same = earlier.terms.is_repeated_by(&payment.terms) && earlier.loan == payment.loan;
-                let conflict = format!("the order id belongs to payment {}, which differs", earlier.id);
-                return if is_same { Ok(earlier) } else { Err(InterbankError::Conflict(conflict)) };
+                return if is_same { Ok(earlier) } else { Err(Conflict::OrderId(earlier.id).into()) };
             }
-            payment.terms.debtor.name = self.fetch_payer_name(AccountId::new(payment.account)).await?;
-            let (profile, transfer) = (&self.rules.scheme_profile, self.build_credit_transfer(&payment));
-            let checked = profile.check_transfer(&transfer);
-            checked
-                .map_err(|reason| InterbankError::invalid(reason.code, reason.text.unwrap_or_default()))?;
-            if !profile.allows_address(&transfer.debtor) || !profile.allows_address(&transfer.creditor) {
-                let cause = "it needs `address_parts.town` and `country`, and can have two lines at most";
-                return Err(InterbankError::invalid("address", cause));
-            }
+            payment.terms.debtor.name = self.fetch_payer_name(&payment).await?;
+            let transfer = self.build_credit_transfer(&payment);
+            self.rules.scheme_profile.check_outgoing_transfer(&transfer).map_err(Invalid::SchemeRule)?;
             let mut edit = lock.into_edit(payment);
             self.admit_within_position_limit(&mut edit).await?;
             self.save(&mut edit).await?;
@@ -88,18 +79,15 @@ impl PaymentEngine {
         })
     }
 
-    /// Returns the name of the customer who holds an account.
-    async fn fetch_payer_name(&self, account: AccountId) -> Result<String, InterbankError> {
+    /// Returns the name in the payer's customer record. In a trial, the order's name stands in for a missing one.
+    async fn fetch_payer_name(&self, payment: &PaymentRecord) -> Result<String, InterbankError> {
+        let account = AccountId::new(payment.account);
         if !self.ledger.has_customer_account(account).await? {
-            return Err(payer_is_no_customer_error());
+            return Err(PAYER_IS_NO_CUSTOMER);
         }
-        let name = self.ledger.fetch_holder_name(account).await?;
-        name.filter(|name| !name.is_empty()).ok_or_else(|| {
-            let cause = format!(
-                "its holder has no name on record; enter it with `fen customer {account} --name NAME`"
-            );
-            InterbankError::invalid("debtor.account", cause)
-        })
+        let ordered = self.rules.is_trial.then(|| payment.terms.debtor.name.clone());
+        let mut names = self.ledger.fetch_holder_name(account).await?.into_iter().chain(ordered);
+        Ok(names.find(|name| !name.is_empty()).ok_or(Invalid::PayerWithoutName(account))?)
     }
 
     /// Stores a payment file, unless another file has used its id.
@@ -108,8 +96,7 @@ impl PaymentEngine {
         let _lock = self.lock_payment(PaymentId::for_order(&key)).await;
         if self.store.get(StoreTable::Settings, key.as_bytes())?.is_some_and(|known| known != hash.as_bytes())
         {
-            let conflict = "DU01: a file with this initiator and message id had different content";
-            return Err(InterbankError::Conflict(conflict.to_owned()));
+            return Err(Conflict::FileId.into());
         }
         let message = StoreTable::Messages.build_put(hash.as_bytes(), content.to_vec());
         self.store
@@ -144,8 +131,7 @@ impl PaymentEngine {
         mut order: OrderRequest,
         user: &str,
     ) -> Result<PaymentRecord, InterbankError> {
-        let (rules, invalid) =
-            (&self.rules, |field: &str, cause: &str| InterbankError::invalid(field, cause));
+        let (rules, invalid) = (&self.rules, InterbankError::field);
         for party in [&mut order.debtor, &mut order.creditor] {
             party.account = normalize_account_number(&party.account);
             let has_more =
@@ -154,8 +140,7 @@ impl PaymentEngine {
                 return Err(invalid("ultimate", "an ultimate party has only a name and an address"));
             }
         }
-        let account =
-            rules.resolve_account_number(&order.debtor.account).ok_or_else(payer_is_no_customer_error)?;
+        let account = rules.resolve_account_number(&order.debtor.account).ok_or(PAYER_IS_NO_CUSTOMER)?;
         if !order.debtor.bank.is_empty() && !rules.is_own_bank(&order.debtor.bank) {
             return Err(invalid("debtor.bank", "the debtor must be a customer of this bank"));
         }
@@ -165,7 +150,7 @@ impl PaymentEngine {
         }
         let amount =
             order.amount.as_deref().map(|text| values::parse_scaled_decimal(text, rules.currency.decimals()));
-        let mut amount = amount.transpose().map_err(|cause| invalid("amount", &cause.to_string()))?;
+        let mut amount = amount.transpose().map_err(|cause| InterbankError::invalid("amount", cause))?;
         let loan = order
             .loan
             .as_deref()

@@ -1,7 +1,7 @@
 //! Deletes messages and payments when their retention period ends.
 //!
 //! **Invariants.** A payment that is on a work list stays, with its messages, and so does a message that is not
-//! processed or delivered. A payment's record outlasts the index entries that refer to it.
+//! processed or delivered, and every screening case. A payment's record outlasts the index entries that refer to it.
 
 use super::PaymentEngine;
 use crate::error::InterbankError;
@@ -35,6 +35,8 @@ impl PaymentEngine {
             return Ok(());
         };
         let mut needed = vec![(StoreTable::Settings, SCHEME_SETTINGS_KEY.to_vec())];
+        let case_events = self.store.all_keys(StoreTable::CaseEvents)?;
+        needed.extend(case_events.into_iter().map(|key| (StoreTable::CaseEvents, key)));
         for queue in [StoreTable::Inbox, StoreTable::Outbox] {
             for hash in self.store.all_keys(queue)? {
                 needed.extend([(queue, hash.clone()), (StoreTable::Messages, hash)]);

@@ -7,7 +7,7 @@ use super::inbound::InboundMessageRef;
 use super::incoming::original_time_ms;
 use super::{EngineFuture, PaymentEdit, PaymentEngine, compose, encode};
 use crate::config::normalize_bank_id;
-use crate::error::InterbankError;
+use crate::error::{Conflict, InterbankError};
 use crate::ids::{PaymentId, fresh_message_id};
 use crate::iso::{self, reason};
 use crate::machine::{CreditTarget, PaymentEvent, PaymentPhase, PaymentState, next_state};
@@ -18,10 +18,6 @@ use crate::payment::{
 use crate::scheme::ReturnSettlement;
 use fen_book::Transfer;
 use jiff::civil::Date;
-
-fn conflict_error(text: impl Into<String>) -> InterbankError {
-    InterbankError::Conflict(text.into())
-}
 
 /// Returns the terms of a payment in the opposite direction.
 fn swap_debtor_and_creditor(terms: &PaymentTerms) -> PaymentTerms {
@@ -90,7 +86,7 @@ impl PaymentEngine {
             self.adopt_unrecorded_movements(edit).await?;
             let original = &mut edit.payment;
             if original.kind != PaymentKind::Incoming || !original.state.is_posted_to_settlement() {
-                return Err(conflict_error("only an incoming payment that has settled can be returned"));
+                return Err(Conflict::State("incoming and settled").into());
             }
             if original.follow_up.latest_return_id.is_some() {
                 return self.commit(edit).await;
@@ -98,9 +94,7 @@ impl PaymentEngine {
             let is_in_suspense = original.state.phase == PaymentPhase::Suspense;
             if was_in_suspense && !is_in_suspense {
                 self.commit(edit).await?;
-                return Err(conflict_error(
-                    "the payment was already assigned to a customer: repeat the return to debit that customer",
-                ));
+                return Err(Conflict::AlreadyAssigned.into());
             }
             let mut payment = build_outgoing_return(original, code);
             let id = payment.id;
@@ -212,16 +206,16 @@ impl PaymentEngine {
     ) -> Result<(), InterbankError> {
         let payment = &mut edit.payment;
         if payment.kind != PaymentKind::Outgoing || !payment.state.is_posted_to_settlement() {
-            return Err(conflict_error("only an outgoing payment that has settled can be recalled"));
+            return Err(Conflict::State("outgoing and settled").into());
         }
         if payment.follow_up.recall.as_ref().is_some_and(|recall| recall.status != RecallStatus::Rejected) {
             return Ok(());
         }
         if payment.follow_up.returned_amount >= payment.terms.amount {
-            return Err(conflict_error("the payment has been returned"));
+            return Err(Conflict::State("unreturned").into());
         }
         if let Some(deadline) = self.missed_recall_deadline(payment, code) {
-            return Err(conflict_error(format!("the last day for a recall with {code} was {deadline}")));
+            return Err(Conflict::RecallDeadline(deadline).into());
         }
         payment.follow_up.recall = Some(self.new_recall(fresh_message_id(), code));
         payment.add_history_line(format!("Recalled by {user} with {code}"));

@@ -1,7 +1,7 @@
 //! Read-only views: single payments, lists, the status and the metrics.
 
 use super::PaymentEngine;
-use crate::error::InterbankError;
+use crate::error::{Conflict, InterbankError};
 use crate::ids::PaymentId;
 use crate::payment::{PaymentRecord, now_ms, saturating_to_i128};
 use crate::store::StoreTable;
@@ -19,11 +19,9 @@ impl PaymentEngine {
         }
         let mut found = self.find_payments_by_transaction_id(text)?;
         if found.len() > 1 {
-            let ids: Vec<_> = found.iter().map(|payment| payment.id.to_string()).collect();
-            let conflict = format!("several payments have this id: {}", ids.join(", "));
-            return Err(InterbankError::Conflict(conflict));
+            return Err(Conflict::AmbiguousId(found.iter().map(|payment| payment.id).collect()).into());
         }
-        found.pop().ok_or_else(|| InterbankError::NotFound(format!("there is no payment {text}")))
+        found.pop().ok_or(InterbankError::NotFound("payment"))
     }
 
     /// Returns the payments on a work list, or all payments if no list is given, in the order of their ids.

@@ -138,7 +138,7 @@ async fn approval_and_resolution_need_a_second_user() {
     assert_eq!(bank.submit_sample_order("large", "100.01").await.status_name(), "held");
     assert!(matches!(
         bank.perform_operation("large", "approve", json!({}), "ann").await,
-        Err(InterbankError::Forbidden(_))
+        Err(InterbankError::OwnProposal)
     ));
     assert_eq!(count_distinct_sent_messages(&mut bank, IsoMessageKind::Transfer), 0);
     assert_eq!(

@@ -20,10 +20,6 @@ const HOUR_MS: i64 = 3_600_000;
 /// The number of rejected returns after which a clerk has to answer a recall.
 const AUTOMATIC_RETURNS_MAX: u32 = 8;
 
-fn duration_to_ms(duration: Duration) -> i64 {
-    i64::try_from(duration.as_millis()).unwrap_or(i64::MAX)
-}
-
 /// Returns whether money in suspense waits for the result of a screening case.
 fn awaits_screening(payment: &PaymentRecord) -> bool {
     payment.follow_up.awaits_screening && payment.is_in_suspense() && payment.pending_return().is_none()
@@ -68,15 +64,15 @@ impl PaymentEngine {
         let is_waiting = matches!(payment.state.phase, PaymentPhase::Sent | PaymentPhase::Accepted);
         is_waiting.then(|| {
             self.scheme_timeouts_start_ms(payment)
-                + duration_to_ms(self.rules.scheme_profile.timeouts.first_status_request_delay())
+                + i64::from(self.rules.scheme_profile.timeouts.status_request_after_ms.get())
         })
     }
 
     fn payer_refund_deadline_ms(&self, payment: &PaymentRecord) -> Option<i64> {
         let is_reserved = matches!(payment.state.phase, PaymentPhase::Sent | PaymentPhase::InDoubt);
-        let after = self.rules.scheme_profile.timeouts.payer_refund_delay();
+        let after = self.rules.scheme_profile.timeouts.restore_payer_after_ms;
         let after = after.filter(|_| is_reserved && payment.kind == PaymentKind::Outgoing)?;
-        Some(self.scheme_timeouts_start_ms(payment) + duration_to_ms(after))
+        Some(self.scheme_timeouts_start_ms(payment) + i64::from(after.get()))
     }
 
     /// Returns when the status request or the recall is sent again.
@@ -84,7 +80,7 @@ impl PaymentEngine {
         let (profile, asked_ms) = (&self.rules.scheme_profile, payment.last_inquiry_at_ms);
         if payment.state.is_in_doubt() {
             let grown_ms = ((asked_ms - payment.phase_changed_at_ms) / 10).min(HOUR_MS);
-            return Some(asked_ms + grown_ms.max(duration_to_ms(profile.timeouts.status_request_interval())));
+            return Some(asked_ms + grown_ms.max(profile.timeouts.status_request_every_ms.get().into()));
         }
         payment.unresolved_recall().filter(|_| payment.kind.is_outgoing())?;
         Some(profile.recall_repetition_time(timestamp_from_ms(asked_ms))?.as_millisecond())

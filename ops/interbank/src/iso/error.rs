@@ -25,7 +25,7 @@ pub enum ReadErrorKind {
     TooLarge {
         /// The limit.
         limit: usize,
-        /// Either `bytes` or `transactions`.
+        /// What it counts.
         unit: &'static str,
     },
     /// The message type or version is not supported.

@@ -8,11 +8,14 @@ use super::values::{self, AccountNumber, AddressPart, Agent, CurrencyAmount, Par
 use jiff::Timestamp;
 use jiff::civil::{Date, DateTime};
 use jiff::tz::Offset;
+use std::collections::BTreeSet;
 
 pub(super) type ReadResult<T> = Result<T, ReadErrorKind>;
 
 /// The maximum length of an identifier.
 pub(super) const ID_LENGTH_MAX: usize = 35;
+/// The maximum number of different names in a transaction, each of which is screened.
+const NAMES_MAX: usize = 1_000;
 /// The placeholder for a required identifier that is unknown.
 pub(crate) const NOT_PROVIDED: &str = "NOTPROVIDED";
 
@@ -175,15 +178,17 @@ impl<'a> ElementRef<'a> {
         })
     }
 
-    /// Returns the names of the parties that a return names. A bank can be such a party.
-    pub(super) fn read_quoted_names(self) -> Vec<String> {
-        let groups = self.children_named("RtrChain").chain(self.children_named("OrgnlTxRef"));
-        let roles = ["UltmtDbtr", "Dbtr", "InitgPty", "Cdtr", "UltmtCdtr"];
-        let parties =
-            groups.flat_map(|group| roles.into_iter().flat_map(move |role| group.children_named(role)));
-        let names =
-            parties.flat_map(|party| ["Pty/Nm", "Agt/FinInstnId/Nm"].map(|path| party.find_by_path(path)));
-        names.flatten().map(|name| name.text_content().chars().take(140).collect()).collect()
+    /// Returns each name in a transaction once: those of its parties, of their banks, and of anyone else. `own_bank` has
+    /// the paths of the elements that describe the receiver.
+    pub(super) fn read_names(self, own_bank: &[&'a str]) -> ReadResult<Vec<String>> {
+        let skipped: Vec<_> = own_bank.iter().filter_map(|path| self.find_by_path(path)).collect();
+        let names = self
+            .descendants()
+            .filter(|node| node.name() == "Nm" && !skipped.iter().any(|it| it.contains(*node)));
+        let names = names.map(|node| node.text_content().chars().take(140).collect::<String>());
+        let names: BTreeSet<_> = names.filter(|name| !name.trim().is_empty()).collect();
+        let too_many = ReadErrorKind::TooLarge { limit: NAMES_MAX, unit: "names in a transaction" };
+        if names.len() > NAMES_MAX { Err(too_many) } else { Ok(names.into_iter().collect()) }
     }
 
     /// Joins the text of the children with the given name.

@@ -163,6 +163,8 @@ pub struct CreditTransfer {
     pub creditor: Party,
     /// The name of the party that ordered the payment for the payer.
     pub initiator: Option<String>,
+    /// Every name in a received transfer, including those of other banks and of the parties to an invoice.
+    pub party_names: Vec<String>,
     /// The purpose code, such as `LOAN`.
     pub purpose: Option<String>,
     /// Unstructured remittance information, up to 140 characters. The reader joins several lines.
@@ -251,7 +253,7 @@ pub struct PaymentReturn {
     pub settlement_date: Option<Date>,
     /// The reason.
     pub reason: Reason,
-    /// The names of the parties in a received return's chain and in its copy of the transfer.
+    /// Every name in a received return, including those in its chain and in its copy of the transfer.
     pub party_names: Vec<String>,
 }
 

@@ -198,6 +198,7 @@ fn read_transfers(root: ElementRef<'_>, limits: &IsoLimits) -> ReadResult<Vec<Cr
             debtor: node.read_party(["Dbtr", "DbtrAcct", "DbtrAgt", "UltmtDbtr"])?,
             creditor: node.read_party(["Cdtr", "CdtrAcct", "CdtrAgt", "UltmtCdtr"])?,
             initiator: node.read_text("InitgPty/Nm", 140)?,
+            party_names: node.read_names(&["CdtrAgt"])?,
             purpose: node.read_first_id(&["Purp/Cd", "Purp/Prtry"])?,
             remittance: remittance.and_then(|remittance| remittance.join_child_texts("Ustrd")),
             creditor_reference: structured
@@ -230,7 +231,7 @@ fn read_returns(
             amount: node.require_present("RtrdIntrBkSttlmAmt", node.read_amount("RtrdIntrBkSttlmAmt")?)?,
             settlement_date: node.read_date("IntrBkSttlmDt")?.or(date),
             reason: reason.unwrap_or_else(|| Reason::new(reason::REASON_NOT_SPECIFIED)),
-            party_names: node.read_quoted_names(),
+            party_names: node.read_names(&["RtrChain/CdtrAgt", "OrgnlTxRef/DbtrAgt"])?,
         });
     }
     let amounts: Vec<&CurrencyAmount> = returns.iter().map(|item| &item.amount).collect();

@@ -110,6 +110,16 @@ impl<'a> ElementRef<'a> {
             .filter(move |child| child.name() == name)
     }
 
+    /// Returns the elements inside this one, in document order.
+    pub(super) fn descendants(self) -> impl Iterator<Item = ElementRef<'a>> {
+        let all = (self.index + 1..self.tree.elements.len()).map(move |index| ElementRef { index, ..self });
+        all.take_while(move |node| self.contains(*node))
+    }
+
+    pub(super) fn contains(self, other: Self) -> bool {
+        (self.index..self.element().descendants_end_index).contains(&other.index)
+    }
+
     /// Follows a path such as `PmtId/TxId`, taking the first match at each step.
     pub(super) fn find_by_path(self, path: &'a str) -> Option<ElementRef<'a>> {
         path.split('/').try_fold(self, |node, name| node.children_named(name).next())

@@ -120,6 +120,14 @@ impl Party {
     pub(crate) fn has_address(&self) -> bool {
         self.country.is_some() || !self.address.is_empty() || !self.address_parts.is_empty()
     }
+
+    pub(crate) fn has_valid_address_texts(&self) -> bool {
+        let fits = |(part, _, length_max)| {
+            self.address_parts.get(&part).is_none_or(|text| is_valid_xml_text(text, length_max))
+        };
+        AddressPart::ELEMENTS.into_iter().all(fits)
+            && self.address.iter().all(|line| is_valid_xml_text(line, 70))
+    }
 }
 
 /// A part of a structured address, other than the country.

@@ -121,9 +121,7 @@ impl SchemeProfile {
                 "must be 1 if unique_key is \"message\"",
             ),
             (
-                timeouts
-                    .payer_refund_delay()
-                    .is_none_or(|restore| restore >= timeouts.first_status_request_delay()),
+                timeouts.restore_payer_after_ms.is_none_or(|ms| ms >= timeouts.status_request_after_ms),
                 "clock.restore_payer_after_ms",
                 "must not be less than status_request_after_ms",
             ),

@@ -10,6 +10,7 @@ use crate::iso::{
 use jiff::Timestamp;
 use jiff::civil::Date;
 use serde::Deserialize;
+use std::time::Duration;
 
 /// The rules of a payment scheme. See [`SchemeProfile::load`].
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
@@ -24,6 +25,10 @@ pub struct SchemeProfile {
     pub amount_max: Option<u128>,
     /// The maximum number of characters in a party's name.
     pub name_length_max: usize,
+    /// The characters that a message may have beside ASCII letters, digits and the space. Without them, it may have any.
+    pub characters: Option<String>,
+    /// The rule for the addresses that the bank sends.
+    pub address: Option<AddressRule>,
     /// How banks are identified.
     #[serde(rename = "agents")]
     pub bank_id_format: AgentFormat,
@@ -67,12 +72,25 @@ pub struct SchemeProfile {
     pub follow_ups: FollowUps,
 }
 
+/// What an address must have beside its country.
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct AddressRule {
+    /// The required parts.
+    pub required: Vec<iso::AddressPart>,
+    /// The maximum number of unstructured lines.
+    pub lines_max: usize,
+}
+
 /// The reason codes that a scheme allows. An empty list allows any.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct SchemeReasons {
     /// For rejecting a payment. Any other reason is sent as MS03.
     pub rejection: Vec<String>,
+    /// For a return.
+    #[serde(rename = "return")]
+    pub payment_return: Vec<String>,
     /// For a recall.
     pub recall: Vec<String>,
     /// For rejecting a recall.
@@ -245,10 +263,70 @@ impl SchemeProfile {
         broken.map_or(Ok(()), |(_, code, problem)| Err(Reason::new(code).with_text(problem)))
     }
 
-    /// Returns whether the address of a party, if it has one, may be sent.
-    pub fn allows_address(&self, party: &Party) -> bool {
-        let has_place = party.country.is_some() && party.address_parts.contains_key(&iso::AddressPart::Town);
-        self.wire_format.is_fednow() || !party.has_address() || (has_place && party.address.len() <= 2)
+    /// Checks a transfer that the bank is to send. Its references must reach the payee unchanged.
+    pub fn check_outgoing_transfer(&self, transfer: &CreditTransfer) -> Result<(), Reason> {
+        self.check_transfer(transfer)?;
+        let invalid = |problem: &str| Err(Reason::new(reason::INVALID_FORMAT).with_text(problem));
+        let mut references = transfer.creditor_reference.iter().chain([&transfer.end_to_end_id]);
+        if !references.all(|text| text.chars().all(|character| self.allows_character(character))) {
+            return invalid(
+                "the reference or the end-to-end id has a character that the scheme does not allow",
+            );
+        }
+        let parties = [&transfer.debtor, &transfer.creditor];
+        let mut parties =
+            parties.into_iter().chain(parties.into_iter().filter_map(|party| party.ultimate.as_deref()));
+        match &self.address {
+            Some(AddressRule { required, lines_max }) if !parties.all(|party| self.allows_address(party)) => {
+                let parts = serde_json::json!(required);
+                invalid(&format!(
+                    "an address needs a country, the parts {parts}, at most {lines_max} lines, and no overlong text"
+                ))
+            }
+            Some(_) | None => Ok(()),
+        }
+    }
+
+    fn allows_address(&self, party: &Party) -> bool {
+        let is_complete = |rule: &AddressRule| {
+            party.country.is_some()
+                && party.address.len() <= rule.lines_max
+                && rule.required.iter().all(|part| party.address_parts.contains_key(part))
+        };
+        !party.has_address()
+            || (party.has_valid_address_texts() && self.address.as_ref().is_none_or(is_complete))
+    }
+
+    /// Returns what a later message may quote of a party. Another bank or an earlier release may have had other rules.
+    pub fn quotable_party(&self, mut party: Party) -> Party {
+        if !self.allows_address(&party) {
+            party = Party { country: None, address: Vec::new(), address_parts: [].into(), ..party };
+        }
+        let name = party.name.map(|name| name.chars().take(self.name_length_max).collect());
+        Party { name, ultimate: party.ultimate.map(|it| self.quotable_party(*it).into()), ..party }
+    }
+
+    fn allows_character(&self, character: char) -> bool {
+        character.is_ascii_alphanumeric()
+            || character == ' '
+            || self.characters.as_ref().is_none_or(|allowed| allowed.contains(character))
+    }
+
+    /// Returns a name, an address or a remittance text in the scheme's characters. A sign that has no equivalent becomes a
+    /// full stop.
+    pub fn transliterate(&self, text: &str) -> String {
+        let mut result = String::with_capacity(text.len());
+        let mut buffer = [0; 4];
+        for character in text.chars() {
+            let ascii = match character {
+                _ if self.allows_character(character) => &*character.encode_utf8(&mut buffer),
+                _ if character.is_whitespace() => " ",
+                '&' => "+",
+                _ => any_ascii::any_ascii_char(character),
+            };
+            result.extend(ascii.chars().map(|it| if self.allows_character(it) { it } else { '.' }));
+        }
+        result
     }
 
     /// Returns the id of a message that a bank creates at a time. `unique` is 32 hexadecimal digits.
@@ -344,8 +422,8 @@ impl SchemeProfile {
 
     /// Returns the time at which an unanswered recall is sent again: after the last day for a response.
     pub fn recall_repetition_time(&self, sent: Timestamp) -> Option<Timestamp> {
-        if let Some(interval) = self.timeouts.recall_interval() {
-            return sent.checked_add(interval).ok();
+        if let Some(interval) = self.timeouts.recall_every_ms {
+            return sent.checked_add(Duration::from_millis(interval.get().into())).ok();
         }
         let day = self.recall_response_deadline(self.calendar.local_date(sent)).tomorrow().ok()?;
         self.calendar.time_zone.to_timestamp(day.into()).ok()

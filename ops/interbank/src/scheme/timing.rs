@@ -7,7 +7,6 @@ use jiff::{Timestamp, ToSpan};
 use serde::Deserialize;
 use std::collections::BTreeMap;
 use std::num::NonZeroU32;
-use std::time::Duration;
 
 /// A scheme's timeouts. In an instant scheme they start when the debtor's bank accepts the order, and in a batch
 /// scheme at the cycle's cut-off.
@@ -15,44 +14,16 @@ use std::time::Duration;
 #[serde(deny_unknown_fields)]
 #[allow(clippy::struct_field_names, reason = "the fields are TOML keys, which end with their unit")]
 pub struct SchemeTimeouts {
-    #[serde(rename = "answer_within_ms")]
-    response_timeout_ms: Option<NonZeroU32>,
-    status_request_after_ms: NonZeroU32,
-    status_request_every_ms: NonZeroU32,
-    recall_every_ms: Option<NonZeroU32>,
-    #[serde(rename = "restore_payer_after_ms")]
-    release_funds_after_ms: Option<NonZeroU32>,
-}
-
-fn duration_from_ms(ms: NonZeroU32) -> Duration {
-    Duration::from_millis(ms.get().into())
-}
-
-impl SchemeTimeouts {
-    /// Returns the age above which an incoming payment is rejected.
-    pub fn incoming_payment_age_max(&self) -> Option<Duration> {
-        self.response_timeout_ms.map(duration_from_ms)
-    }
-
-    /// Returns the age at which a payment without a final status is in doubt.
-    pub fn first_status_request_delay(&self) -> Duration {
-        duration_from_ms(self.status_request_after_ms)
-    }
-
-    /// Returns the interval between status requests for a payment in doubt.
-    pub fn status_request_interval(&self) -> Duration {
-        duration_from_ms(self.status_request_every_ms)
-    }
-
-    /// Returns the interval at which a trial repeats a recall, in place of the period for a response.
-    pub(super) fn recall_interval(&self) -> Option<Duration> {
-        self.recall_every_ms.map(duration_from_ms)
-    }
-
-    /// Returns the age at which the payer of a payment in doubt must get the money back.
-    pub fn payer_refund_delay(&self) -> Option<Duration> {
-        self.release_funds_after_ms.map(duration_from_ms)
-    }
+    /// The age above which an incoming payment is rejected.
+    pub answer_within_ms: Option<NonZeroU32>,
+    /// The age at which a payment without a final status is in doubt.
+    pub status_request_after_ms: NonZeroU32,
+    /// The interval between status requests for a payment in doubt.
+    pub status_request_every_ms: NonZeroU32,
+    /// The interval at which a trial repeats a recall, in place of the period for a response.
+    pub recall_every_ms: Option<NonZeroU32>,
+    /// The age at which the payer of a payment in doubt must get the money back.
+    pub restore_payer_after_ms: Option<NonZeroU32>,
 }
 
 /// One settlement cycle of a batch scheme.

@@ -3,7 +3,7 @@
 use super::cases::Alert;
 use super::lists::LoadedSanctionsLists;
 use super::now_rfc3339;
-use crate::error::InterbankError;
+use crate::error::{InterbankError, Unavailable};
 use crate::record_log::hash_fields;
 use fen_customers::{CustomerFile, DetailField};
 use fen_screening::{ScreeningOutcome, ScreeningResult};
@@ -109,7 +109,7 @@ pub(super) fn screen_customers(
         let workers: Vec<_> = chunks.map(|chunk| scope.spawn(|| screen(chunk))).collect();
         workers.into_iter().map(std::thread::ScopedJoinHandle::join).collect()
     });
-    let parts = parts.map_err(|_| InterbankError::RescreeningPanicked)?;
+    let parts = parts.map_err(|_| Unavailable::RescreeningPanicked)?;
     let mut screened_customers: Vec<u64> = names.iter().map(|(customer, _)| *customer).collect();
     screened_customers.dedup();
     Ok(CustomerAlerts { screened_customers, alerts: parts.into_iter().flatten().collect() })

@@ -1,26 +1,18 @@
-//! Screening cases and their maker-checker decisions, in an append-only file with one event a line: JSON, encrypted,
-//! in base64.
-//!
-//! An event is durable before it takes effect. A crash can leave an incomplete last line, which is dropped. Any other
-//! unreadable line is an error, because it may hold a decision to block.
+//! Screening cases and their maker-checker decisions, as numbered events in the store. An event is durable before it
+//! takes effect, and retention deletes none.
 
-use super::{ScreeningVerdict, now_rfc3339, storage_error};
-use crate::cipher::StateCipher;
-use crate::error::InterbankError;
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
+use super::{ScreeningVerdict, now_rfc3339};
+use crate::error::{Conflict, InterbankError};
+use crate::store::{PaymentStore, StoreTable};
+use data_encoding::BASE64;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
-use std::fs::File;
-use std::io::Read as _;
-use std::os::unix::fs::FileExt as _;
-use std::path::PathBuf;
+use std::path::Path;
 use std::sync::Arc;
+use std::{fs, io};
 
 const REASON_BYTES_MAX: usize = 2_000;
-/// The name under which events are encrypted. No key of the journal begins with a letter.
-const EVENT_ENCRYPTION_LABEL: &[u8] = b"screening case";
 
 /// The result of a review.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -100,51 +92,46 @@ impl ScreeningCase {
     }
 }
 
+/// Moves the events of release 0.4.0 into the store. Its file has one in each complete line, encrypted and in base64.
+/// Any unreadable line is an error, because it may hold a decision to block.
+fn import_released_events(file: &Path, store: &PaymentStore) -> io::Result<()> {
+    let content = fs::read(file)?;
+    let lines = content.split_inclusive(|byte| *byte == b'\n').filter_map(|line| line.strip_suffix(b"\n"));
+    let writes = lines.zip(0_u64..).map(|(line, number)| {
+        let event = store.decrypt(b"screening case", BASE64.decode(line).map_err(io::Error::other)?)?;
+        Ok(StoreTable::CaseEvents.build_put(&number.to_be_bytes(), event))
+    });
+    store.commit_blocking(writes.collect::<io::Result<_>>()?)?;
+    fs::remove_file(file)
+}
+
 /// All cases.
 pub(super) struct CaseStore {
-    path: PathBuf,
-    file: File,
-    cipher: Arc<StateCipher>,
-    /// The length of the complete events in the file.
-    valid_length_bytes: u64,
+    store: Arc<PaymentStore>,
+    event_count: u64,
     cases_by_id: BTreeMap<String, ScreeningCase>,
     case_ids_by_customer: BTreeMap<u64, Vec<String>>,
 }
 
 impl CaseStore {
-    pub(super) fn open(path: PathBuf, cipher: Arc<StateCipher>) -> Result<Self, InterbankError> {
-        let mut content = Vec::new();
-        let mut open = || {
-            let mut file = File::options().read(true).write(true).create(true).truncate(false).open(&path)?;
-            file.read_to_end(&mut content)?;
-            path.parent().map(|directory| File::open(directory)?.sync_all()).transpose()?;
-            Ok(file)
-        };
-        let file = open().map_err(|error: std::io::Error| storage_error(&path, error))?;
+    pub(super) fn open(store: Arc<PaymentStore>, released_file: &Path) -> io::Result<Self> {
+        if released_file.try_exists()? {
+            import_released_events(released_file, &store)?;
+        }
         let mut cases = Self {
-            path,
-            file,
-            cipher,
-            valid_length_bytes: 0,
+            store,
+            event_count: 0,
             cases_by_id: BTreeMap::new(),
             case_ids_by_customer: BTreeMap::new(),
         };
-        for line in content.split_inclusive(|byte| *byte == b'\n').filter(|line| line.ends_with(b"\n")) {
-            let offset = cases.valid_length_bytes;
-            let corrupt = |source| InterbankError::CorruptCases { path: cases.path.clone(), offset, source };
-            let event = cases.decode(line).map_err(corrupt)?;
-            cases.apply(event);
-            cases.valid_length_bytes += line.len() as u64;
+        while let Some(event) = cases.store.get(StoreTable::CaseEvents, &cases.event_count.to_be_bytes())? {
+            cases.apply(serde_json::from_slice(&event)?);
         }
         Ok(cases)
     }
 
-    fn decode(&self, line: &[u8]) -> std::io::Result<CaseEvent> {
-        let record = STANDARD.decode(line.trim_ascii_end()).map_err(std::io::Error::other)?;
-        Ok(serde_json::from_slice(&self.cipher.decrypt(EVENT_ENCRYPTION_LABEL, record)?)?)
-    }
-
     fn apply(&mut self, event: CaseEvent) {
+        self.event_count += 1;
         match event {
             CaseEvent::Opened(alerts) => {
                 for alert in alerts {
@@ -168,21 +155,15 @@ impl CaseStore {
     }
 
     fn record_event(&mut self, event: CaseEvent) -> Result<(), InterbankError> {
-        let record = serde_json::to_vec(&event).map_err(Into::into);
-        let record = record.and_then(|json| self.cipher.encrypt(EVENT_ENCRYPTION_LABEL, &json));
-        let line = STANDARD.encode(record.map_err(|error| storage_error(&self.path, error))?) + "\n";
-        // Truncating first removes what a crash or a failed write left behind.
-        (self.file.set_len(self.valid_length_bytes))
-            .and_then(|()| self.file.write_all_at(line.as_bytes(), self.valid_length_bytes))
-            .and_then(|()| self.file.sync_data())
-            .map_err(|error| storage_error(&self.path, error))?;
-        self.valid_length_bytes += line.len() as u64;
+        let write = StoreTable::CaseEvents
+            .build_put(&self.event_count.to_be_bytes(), json!(event).to_string().into());
+        self.store.commit_blocking(vec![write])?;
         self.apply(event);
         Ok(())
     }
 
     pub(super) fn get(&self, id: &str) -> Result<&ScreeningCase, InterbankError> {
-        self.cases_by_id.get(id).ok_or_else(|| InterbankError::not_found("case"))
+        self.cases_by_id.get(id).ok_or(InterbankError::NotFound("case"))
     }
 
     /// Returns all cases in the order of their ids.
@@ -232,7 +213,7 @@ impl CaseStore {
     ) -> Result<(), InterbankError> {
         self.get(id)?;
         if reason.trim().is_empty() || reason.len() > REASON_BYTES_MAX {
-            return Err(InterbankError::InvalidField { field: "reason", rule: "must be 1 to 2,000 bytes" });
+            return Err(InterbankError::field("reason", "must be 1 to 2,000 bytes"));
         }
         let proposal = CaseProposal {
             decision,
@@ -262,7 +243,7 @@ impl CaseStore {
                 by: by.to_owned(),
                 at: now_rfc3339(),
             }),
-            Some(_) | None => Err(InterbankError::NoProposal),
+            Some(_) | None => Err(Conflict::NoProposal.into()),
         }
     }
 

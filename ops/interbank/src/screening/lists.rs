@@ -5,17 +5,17 @@
 //! lists applied at any time, and a directory that lost or changed a file is detected. Files are written before the
 //! record that refers to them, and are never deleted.
 
-use super::{ScreenedBank, now_rfc3339, storage_error};
-use crate::error::InterbankError;
+use super::{ScreenedBank, now_rfc3339};
+use crate::error::{Conflict, InterbankError, Invalid, Unavailable};
 use crate::record_log::{AppendOutcome, RecordLog, hash_fields};
 use fen_book::{Code, Transfer};
 use fen_screening::{SanctionsList, Screener};
+use fen_store::disk::{Disk as _, RealDisk};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
-use std::fs::{self, File};
-use std::io::Write as _;
-use std::path::{Path, PathBuf};
+use std::fs;
+use std::path::PathBuf;
 
 const MANIFEST_RECORD_CODE: u16 = 9_720;
 
@@ -55,15 +55,6 @@ pub(super) struct SanctionsListRegistry {
     directory: PathBuf,
 }
 
-fn write_atomically(directory: &Path, name: &str, content: &[u8]) -> std::io::Result<()> {
-    let temporary = directory.join("incomplete");
-    let mut file = File::create(&temporary)?;
-    file.write_all(content)?;
-    file.sync_all()?;
-    fs::rename(temporary, directory.join(name))?;
-    File::open(directory)?.sync_all()
-}
-
 fn manifest_file_name(hash: u128) -> String {
     format!("{hash:032x}.json")
 }
@@ -74,13 +65,13 @@ fn sanctions_list_history_log(bank: &ScreenedBank) -> RecordLog {
 
 impl SanctionsListRegistry {
     pub(super) fn open(directory: PathBuf) -> Result<Self, InterbankError> {
-        fs::create_dir_all(&directory).map_err(|error| storage_error(&directory, error))?;
+        RealDisk::create_dir_durably(&directory)?;
         Ok(Self { directory })
     }
 
     fn read(&self, name: &str) -> Result<Vec<u8>, InterbankError> {
         let path = self.directory.join(name);
-        fs::read(&path).map_err(|error| storage_error(&path, error))
+        fs::read(&path).map_err(|error| InterbankError::unavailable(path.display(), error))
     }
 
     fn read_manifest(&self, record: &Transfer) -> Result<SanctionsListManifest, InterbankError> {
@@ -90,7 +81,7 @@ impl SanctionsListRegistry {
         serde_json::from_slice(&file)
             .ok()
             .filter(|_| is_intact)
-            .ok_or_else(|| InterbankError::HashMismatch(self.directory.join(&name)))
+            .ok_or_else(|| Unavailable::HashMismatch(self.directory.join(&name)).into())
     }
 
     /// Reads and indexes the lists in force.
@@ -101,10 +92,10 @@ impl SanctionsListRegistry {
         let read = |RegisteredSanctionsList { hash, .. }: &RegisteredSanctionsList| {
             let list = SanctionsList::parse_stored(&self.read(hash)?).ok();
             list.filter(|list| list.hash == *hash)
-                .ok_or_else(|| InterbankError::HashMismatch(self.directory.join(hash)))
+                .ok_or_else(|| InterbankError::from(Unavailable::HashMismatch(self.directory.join(hash))))
         };
         let lists = manifest.lists.values().map(read).collect::<Result<_, _>>()?;
-        let screener = Screener::new(lists).map_err(|_| InterbankError::NoList)?;
+        let screener = Screener::new(lists).map_err(|_| Unavailable::NoList)?;
         Ok(LoadedSanctionsLists { manifest, screener })
     }
 
@@ -131,18 +122,16 @@ impl SanctionsListRegistry {
         let mut manifest = match log.read(&*bank.ledger)?.last().map(|record| self.read_manifest(record)) {
             Some(Ok(manifest)) => manifest,
             Some(Err(error)) if !change.may_reset_manifest => {
-                return Err(InterbankError::ManifestLost(error.into()));
+                return Err(Conflict::ManifestLost(error.into()).into());
             }
             Some(Err(_)) | None => SanctionsListManifest::default(),
         };
-        let write = |name: &str, content: &[u8]| {
-            write_atomically(&self.directory, name, content)
-                .map_err(|error| storage_error(&self.directory, error))
-        };
+        let disk = RealDisk::for_shared_directory(&self.directory);
+        let write = |name: &str, content: &[u8]| disk.replace(name.as_ref(), "incomplete".as_ref(), content);
         change.caller.clone_into(&mut manifest.changed_by);
         manifest.changed_at = now_rfc3339();
         if let Some(file) = change.file_contents {
-            let list = SanctionsList::parse(file)?;
+            let list = SanctionsList::parse(file).map_err(Invalid::List)?;
             write(&list.hash, file)?;
             let registration = RegisteredSanctionsList {
                 entries: list.entries.len(),
@@ -152,7 +141,7 @@ impl SanctionsListRegistry {
             };
             manifest.lists.insert(change.list_name.to_owned(), registration);
         } else if manifest.lists.remove(change.list_name).is_none() {
-            return Err(InterbankError::not_found("list"));
+            return Err(InterbankError::NotFound("list"));
         }
         let file = json!(manifest).to_string().into_bytes();
         let hash = hash_fields(&[&file]);
@@ -163,14 +152,14 @@ impl SanctionsListRegistry {
             debit_account_id,
             credit_account_id,
             user_data_128: hash,
-            ledger: account.ok_or(InterbankError::MissingAccount(debit_account_id))?.ledger,
+            ledger: account.ok_or(Unavailable::MissingAccount(debit_account_id))?.ledger,
             code: Code::new(MANIFEST_RECORD_CODE),
             ..Transfer::default()
         };
         // After a lost response, the client's own retry conflicts with the record that it wrote.
         let is_registered = matches!(log.append(&*bank.ledger, &record, &[])?, AppendOutcome::Appended(_))
             || log.read(&*bank.ledger)?.first().is_some_and(|found| found.user_data_128 == hash);
-        is_registered.then_some(()).ok_or(InterbankError::Contention)
+        is_registered.then_some(()).ok_or(Unavailable::Contention.into())
     }
 }
 

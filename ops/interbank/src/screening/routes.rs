@@ -1,8 +1,8 @@
 //! The HTTP routes for lists, cases and Verification of Payee, and the requests that the commands send to them.
 
+use super::ScreeningService;
 use super::arguments::ScreeningAction;
 use super::cases::CaseDecision;
-use super::{ScreeningService, storage_error};
 use crate::customer_account::is_customer_account;
 use crate::error::InterbankError;
 use crate::record_log::account_customer_number;
@@ -43,7 +43,7 @@ impl ScreeningService {
             ["v1", "payee-verifications"] if request.method == "POST" => {
                 request.parse_json_body().and_then(|body| self.verify_payee(&body))
             }
-            _ => Err(InterbankError::not_found("route")),
+            _ => Err(InterbankError::NotFound("route")),
         };
         to_response(result)
     }
@@ -64,7 +64,7 @@ impl ScreeningService {
             ("POST", ["rescreen"]) => self.state.lock().is_rescreening_requested = true,
             ("GET", ["cases"]) => return self.list_cases(request),
             (_, ["cases", id, action @ ..]) => return self.handle_case_request(request, id, action),
-            _ => return Err(InterbankError::not_found("route")),
+            _ => return Err(InterbankError::NotFound("route")),
         }
         Ok(self.status_json())
     }
@@ -74,7 +74,7 @@ impl ScreeningService {
         if wanted.is_some_and(|status| !["open", "proposed", "closed", "superseded", "all"].contains(&status))
         {
             let rule = "must be open, proposed, closed, superseded or all";
-            return Err(InterbankError::InvalidField { field: "status", rule });
+            return Err(InterbankError::field("status", rule));
         }
         let is_wanted = |status: &str| {
             wanted.map_or(matches!(status, "open" | "proposed"), |wanted| wanted == "all" || wanted == status)
@@ -105,7 +105,7 @@ impl ScreeningService {
                 let ApproveCaseDecisionRequest { decision } = request.parse_json_body()?;
                 cases.approve_decision(id, decision, request.caller)?;
             }
-            _ => return Err(InterbankError::not_found("route")),
+            _ => return Err(InterbankError::NotFound("route")),
         }
         Ok(cases.case_json(cases.get(id)?))
     }
@@ -114,10 +114,7 @@ impl ScreeningService {
     fn verify_payee(&self, request: &VerifyPayeeRequest) -> Result<Value, InterbankError> {
         let entered = PreparedName::new(&request.name);
         if entered.is_empty() {
-            return Err(InterbankError::InvalidField {
-                field: "name",
-                rule: "must contain letters or digits",
-            });
+            return Err(InterbankError::field("name", "must contain letters or digits"));
         }
         let account = (self.bank.account_resolver)(&request.account)
             .map(|id| self.bank.ledger.account(id))
@@ -155,7 +152,8 @@ pub(crate) fn build_screening_request(
     let bytes = |body: Value| body.to_string().into_bytes();
     Ok(match command {
         ScreeningAction::AddList { name, file } => {
-            let content = std::fs::read(file).map_err(|source| storage_error(file, source))?;
+            let content =
+                std::fs::read(file).map_err(|error| InterbankError::invalid(file.display(), error))?;
             post(&format!("lists/{}", check_identifier("the name", name)?), content)
         }
         ScreeningAction::RemoveList { name } => {

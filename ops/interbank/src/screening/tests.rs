@@ -1,9 +1,9 @@
 //! Tests of the screening service on an in-memory ledger. All names are fictitious.
 
 use super::{DAY_SECONDS, PaymentParties, ScreenedBank, ScreeningService, ScreeningVerdict};
-use crate::cipher::StateCipher;
 use crate::error::InterbankError;
 use crate::request::ApiRequest;
+use crate::store::PaymentStore;
 use fen_book::{Account, AccountFlags, AccountId, Code, LedgerCode, Timestamp};
 use fen_customers::{CustomerDetails, CustomerFile, CustomerStore, DetailField};
 use fen_ledger::Ledger;
@@ -17,6 +17,7 @@ const BORIS_CUSTOMER: u64 = 1_002;
 
 struct ScreeningFixture {
     directory: tempfile::TempDir,
+    store: Arc<PaymentStore>,
     ledger: Arc<Ledger>,
     customers: Arc<dyn CustomerFile>,
 }
@@ -42,7 +43,9 @@ impl ScreeningFixture {
                 (BORIS_CUSTOMER, named("Boris Wetrow")),
             ])
             .unwrap();
-        Self { directory, ledger, customers }
+        std::fs::write(directory.path().join("key"), [7; 32]).unwrap();
+        let store = Arc::new(PaymentStore::open(directory.path(), None).unwrap().unwrap());
+        Self { directory, store, ledger, customers }
     }
 
     fn path(&self, name: &str) -> PathBuf {
@@ -56,8 +59,7 @@ impl ScreeningFixture {
             list_registry_accounts: [1, 2].map(AccountId::new),
             account_resolver: Box::new(|text| text.parse().ok()),
         };
-        let cipher = Arc::new(StateCipher::open(self.directory.path(), None, true).unwrap());
-        ScreeningService::open(&toml::from_str(config).unwrap(), &self.path(""), cipher, bank)
+        ScreeningService::open(&toml::from_str(config).unwrap(), &self.path(""), self.store.clone(), bank)
     }
 
     fn start(&self, config: &str) -> ScreeningService {
@@ -264,20 +266,41 @@ fn new_sanctions_list_triggers_customer_rescreening() {
     assert_eq!(send_get(&screening, &format!("cases/{case}"))["status"], "superseded");
 }
 
+/// Returns a line of the file in which release 0.4.0 kept its cases, under the fixture's data key.
+fn released_line(event: &Value) -> String {
+    use ring::aead::{AES_256_GCM, Aad, LessSafeKey, Nonce, UnboundKey};
+    let (key, mut record) =
+        (UnboundKey::new(&AES_256_GCM, &[7; 32]).unwrap(), event.to_string().into_bytes());
+    let (nonce, name) = (Nonce::assume_unique_for_key([1; 12]), Aad::from("screening case"));
+    LessSafeKey::new(key).seal_in_place_append_tag(nonce, name, &mut record).unwrap();
+    data_encoding::BASE64.encode(&[&[1; 12][..], &record].concat()) + "\n"
+}
+
 #[test]
-fn torn_event_is_dropped_and_corrupt_event_is_an_error() {
-    let (fixture, payment) = (ScreeningFixture::new(), sample_parties(ANNA_CUSTOMER, &["Boris Vetroff"]));
-    let screening = fixture.start_with_list("");
-    let case = screen_for_case_id(&screening, &payment);
-    propose_and_approve(&screening, &case, "clear");
-    let events = std::fs::read_to_string(fixture.path("cases")).unwrap();
-    std::fs::write(fixture.path("cases"), &events[..events.len() - 5]).unwrap();
-    let screening = fixture.start("");
-    assert_eq!(verdict_name(&screening, &payment), "review");
-    propose_and_approve(&screening, &case, "block");
-    assert_eq!(verdict_name(&fixture.start(""), &payment), "block");
-    std::fs::write(fixture.path("cases"), format!("AAAA{}", &events[4..])).unwrap();
+fn released_cases_move_into_the_store_without_a_torn_event_and_a_corrupt_one_is_an_error() {
+    let fixture = ScreeningFixture::new();
+    fixture.start_with_list("");
+    let proposal =
+        json!({"decision": "block", "reason": "Same passport", "proposed_by": "ann", "proposed_at": "then"});
+    let events = [
+        json!({"opened": [{"id": "c1", "name": "Boris Vetroff", "customer": null, "payment": "P-1", "is_equal": false,
+            "hits": [], "entries": "e", "lists": {}, "release": "0.4.0", "opened_at": "then"}]}),
+        json!({"proposed": {"case": "c1", "proposal": proposal}}),
+        json!({"approved": {"case": "c1", "by": "ben", "at": "then"}}),
+        json!({"proposed": {"case": "c1", "proposal": proposal}}),
+    ];
+    let file = events.iter().map(released_line).collect::<String>();
+    std::fs::write(fixture.path("cases"), format!("AAAA{}", &file[4..])).unwrap();
     assert!(fixture.try_start("").is_err());
+    // The second round finds the file again, as after a power failure.
+    for (before, after) in [("block", "clear"), ("clear", "block")] {
+        std::fs::write(fixture.path("cases"), &file[..file.len() - 5]).unwrap();
+        let screening = fixture.start("");
+        let case = send_get(&screening, "cases/c1");
+        assert_eq!((&case["status"], &case["outcome"]), (&json!("closed"), &json!(before)));
+        assert!(!fixture.path("cases").exists());
+        propose_and_approve(&screening, "c1", after);
+    }
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! Decides whether the journal's index can be trusted.
 //!
-//! sled's `flush` is no `fsync` on Linux: it survives a kill, but after a power failure the files may hold any mixture
-//! of old and new pages. A mark in the directory therefore names the boot of the machine in which the index is open, or
+//! sled never calls `fsync` on Linux. After a kill it recovers an earlier state, but after a power failure its files may
+//! hold any mixture of old and new pages. A mark in the directory therefore names the boot of the machine in which the index is open, or
 //! says that it was synced and closed. An index with any other mark, or none, is deleted and rebuilt.
 
 use std::fs::{self, File};
@@ -13,7 +13,7 @@ const BOOT_ID_FILE: &str = "/proc/sys/kernel/random/boot_id";
 const MARK_FILE: &str = "mark";
 const CLOSED_MARK: &[u8] = b"closed";
 
-fn sync_tree(path: &Path) -> io::Result<()> {
+pub(super) fn sync_tree(path: &Path) -> io::Result<()> {
     if path.is_dir() {
         fs::read_dir(path)?.try_for_each(|entry| sync_tree(&entry?.path()))?;
     }

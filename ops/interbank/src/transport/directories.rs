@@ -34,14 +34,13 @@ pub(crate) struct DirectoryTransport {
 impl DirectoryTransport {
     pub(super) fn new(inbox: &Path, outbox: &Path) -> Result<Self, InterbankError> {
         let create = |directory: &Path| {
-            let created = fs::create_dir_all(directory)
-                .and_then(|()| private_files::restrict_directory(directory, is_message_file))
-                .and_then(|()| directory.canonicalize());
+            let created =
+                private_files::restrict_directory(directory).and_then(|()| directory.canonicalize());
             created.map_err(|error| InterbankError::unavailable(directory.display(), error))
         };
         let (inbox, outbox) = (create(inbox)?, create(outbox)?);
         if inbox == outbox {
-            return Err(InterbankError::invalid("transport", "inbox and outbox must differ"));
+            return Err(InterbankError::field("transport", "inbox and outbox must differ"));
         }
         Ok(Self { inbox, outbox })
     }
@@ -75,12 +74,6 @@ impl DirectoryTransport {
         })?;
         Ok(())
     }
-}
-
-/// Returns whether a file holds a message: a complete one, a partial one, or one that was set aside.
-fn is_message_file(path: &Path) -> bool {
-    path.extension()
-        .is_some_and(|extension| ["xml", "part", "unreadable"].iter().any(|known| extension == *known))
 }
 
 fn write(outbox: &Path, message: &OutboundMessage) -> io::Result<()> {

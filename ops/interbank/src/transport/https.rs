@@ -55,7 +55,7 @@ impl HttpsTransport {
         client_name: Option<&str>,
     ) -> Result<Self, InterbankError> {
         let url = url.parse().ok().filter(|url: &Uri| url.scheme_str() == Some("https"));
-        let url = url.ok_or_else(|| InterbankError::invalid("transport.url", "expected an https URL"))?;
+        let url = url.ok_or(InterbankError::field("transport.url", "expected an https URL"))?;
         let name = client_name.or(url.host()).unwrap_or_default().trim_matches(['[', ']']).to_owned();
         let name = ServerName::try_from(name)
             .map_err(|error| InterbankError::invalid("transport.client_name", error))?;

@@ -162,7 +162,7 @@ pub(super) struct TestSchemeBank {
     ledger: FailingLedger,
     config: InterbankConfig,
     running_engine: Option<(Arc<PaymentEngine>, UnboundedReceiver<OutboundMessage>)>,
-    screening: Option<Arc<ScreeningService>>,
+    is_screened: bool,
     sent_messages: Vec<iso::IsoMessage>,
     engine_start_count: u32,
     _directory: TempDir,
@@ -203,7 +203,7 @@ impl TestSchemeBank {
             ledger,
             config,
             running_engine: None,
-            screening: None,
+            is_screened: false,
             sent_messages: Vec::new(),
             engine_start_count: 0,
             _directory: directory,
@@ -221,6 +221,12 @@ impl TestSchemeBank {
 
     /// Restarts the engine with screening against a list of one name.
     pub(super) async fn screen_against(&mut self, name: &str) {
+        self.is_screened = true;
+        self.restart_engine().await;
+        self.call_screening("POST", "lists/own", "ann", &format!("id,name\nW-1,{name}\n"));
+    }
+
+    fn open_screening(&self, store: Arc<PaymentStore>) -> Arc<ScreeningService> {
         let directory = self.config.state_directory.join("screening");
         let bank = ScreenedBank {
             ledger: self.ledger.ledger.clone(),
@@ -228,21 +234,13 @@ impl TestSchemeBank {
             list_registry_accounts: [IN_DOUBT_ACCOUNT, SUSPENSE_ACCOUNT].map(AccountId::new),
             account_resolver: Box::new(|_| None),
         };
-        let screening = ScreeningService::open(
-            &ScreeningConfig::default(),
-            &directory,
-            self.engine().store.cipher(),
-            bank,
-        );
-        self.screening = Some(Arc::new(screening.unwrap()));
-        self.call_screening("POST", "lists/own", "ann", &format!("id,name\nW-1,{name}\n"));
-        self.restart_engine().await;
+        Arc::new(ScreeningService::open(&ScreeningConfig::default(), &directory, store, bank).unwrap())
     }
 
     pub(super) fn call_screening(&self, method: &str, route: &str, caller: &str, body: &str) -> Value {
         let path = format!("/v1/screening/{route}");
         let request = ApiRequest { method, path: &path, body: body.as_bytes(), caller };
-        let (status, response) = self.screening.as_ref().unwrap().handle_request(&request);
+        let (status, response) = self.engine().screening.as_ref().unwrap().handle_request(&request);
         assert_eq!(status, 200, "{route}: {response}");
         response
     }
@@ -318,13 +316,14 @@ impl TestSchemeBank {
         self.running_engine = None;
         let (rules, store) = (
             self.config.load_payment_rules().unwrap(),
-            PaymentStore::open(&self.config.state_directory, None).unwrap().unwrap(),
+            Arc::new(PaymentStore::open(&self.config.state_directory, None).unwrap().unwrap()),
         );
         let client = Box::new(self.ledger.clone());
         let ledger = SchemeLedger::new(client, LedgerCode::new(978), rules.accounts);
         ledger.ensure_scheme_accounts().await.unwrap();
+        let screening = self.is_screened.then(|| self.open_screening(store.clone()));
         self.running_engine =
-            Some(PaymentEngine::start(Arc::new(rules), store, ledger, self.screening.clone()).await.unwrap());
+            Some(PaymentEngine::start(Arc::new(rules), store, ledger, screening).await.unwrap());
     }
 
     /// Restarts the engine with other keys of the profile.
@@ -428,6 +427,11 @@ impl TestSchemeBank {
     }
 
     pub(super) async fn receive(&mut self, message_id: &str, body: IsoMessageBody) {
+        self.receive_bytes(self.write_message(message_id, body).as_bytes()).await;
+    }
+
+    /// Returns a message of the clearing house.
+    pub(super) fn write_message(&self, message_id: &str, body: IsoMessageBody) -> String {
         let profile = &self.engine().rules.scheme_profile;
         let (from, to) = (profile.agent_from_id("CLRHDEFF"), profile.agent_from_id("COBADEFFXXX"));
         let created_at = later();
@@ -441,7 +445,7 @@ impl TestSchemeBank {
                 body,
             })
             .unwrap();
-        self.receive_bytes(&bytes).await;
+        String::from_utf8(bytes).unwrap()
     }
 
     pub(super) async fn receive_bytes(&mut self, bytes: &[u8]) {

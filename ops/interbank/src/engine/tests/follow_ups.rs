@@ -51,6 +51,79 @@ async fn message_id_has_the_date_of_the_reservation_even_after_the_journal_is_lo
 }
 
 #[tokio::test]
+async fn message_id_of_a_held_payment_has_the_date_of_its_release_even_after_a_restore() {
+    let mut bank = TestSchemeBank::with_profile(FEDNOW, "approve_above = '50.00'", None).await;
+    bank.submit_sample_order("rent", "100.00").await;
+    let held = bank.take_snapshot().await;
+    bank.perform_operation("rent", "approve", json!({}), "bob").await.unwrap();
+    let id = bank.sent_messages()[0].id.clone();
+    assert!(id.as_str() > "2026", "the ledger reserved it in 2023, but {id} was sent today");
+    bank.restart_with_empty_state().await;
+    bank.submit_sample_order("rent", "100.00").await;
+    bank.perform_operation("rent", "approve", json!({}), "bob").await.unwrap();
+    assert_eq!(bank.sent_messages()[1].id, id);
+    bank.restart_from_snapshot(&held).await;
+    bank.perform_operation("rent", "approve", json!({}), "bob").await.unwrap();
+    assert_eq!(bank.sent_messages()[2].id, id);
+    assert_eq!(bank.receive_status_report(&id, None).await.status_name(), "settled");
+}
+
+#[tokio::test]
+async fn payment_that_left_at_once_keeps_its_message_id_if_it_is_held_after_the_journal_is_lost() {
+    let mut bank = TestSchemeBank::with_profile(FEDNOW, "", None).await;
+    let mut order = TestSchemeBank::sample_order_request("rent", "100.00");
+    order.creditor.name = "Boris Wetrow".to_owned();
+    bank.engine().submit_order(order.clone(), "ann").await.unwrap();
+    let id = bank.sent_messages()[0].id.clone();
+    bank.restart_with_empty_state().await;
+    bank.screen_against("Boris Vetrov").await;
+    assert_eq!(bank.engine().submit_order(order, "ann").await.unwrap().status_name(), "held");
+    assert_eq!(decide(&mut bank, "rent", "clear").await.status_name(), "sent");
+    assert_eq!(bank.sent_messages()[1].id, id);
+}
+
+#[tokio::test]
+async fn every_name_in_a_transfer_is_screened_except_this_banks() {
+    let (name, agent) = ("<Nm>Boris Vetrov</Nm>", "</BICFI></FinInstnId>");
+    let intermediary = format!("<IntrmyAgt1><FinInstnId>{name}</FinInstnId></IntrmyAgt1><Dbtr>");
+    for (from, to, status) in [
+        (format!("{agent}</DbtrAgt>"), format!("</BICFI>{name}</FinInstnId></DbtrAgt>"), "rejected"),
+        ("<Dbtr>".to_owned(), intermediary, "rejected"),
+        ("</RmtInf>".to_owned(), format!("<Strd><Invcee>{name}</Invcee></Strd></RmtInf>"), "rejected"),
+        (format!("{agent}</CdtrAgt>"), format!("</BICFI>{name}</FinInstnId></CdtrAgt>"), "accepted"),
+    ] {
+        let mut bank = TestSchemeBank::with_profile(FEDNOW, "", None).await;
+        bank.screen_against("Boris Vetrov").await;
+        let message =
+            bank.write_message("M1", TestSchemeBank::sample_credit_transfer("T1", ANN_ACCOUNT, 500, "gift"));
+        assert!(message.contains(&from), "{message}");
+        bank.receive_bytes(message.replace(&from, &to).as_bytes()).await;
+        assert_eq!(bank.payment_after_action("T1").await.status_name(), status, "{to}");
+    }
+}
+
+#[tokio::test]
+async fn decision_outlasts_the_retention_period() {
+    let mut bank = TestSchemeBank::with_profile(FEDNOW, "", None).await;
+    bank.screen_against("Boris Vetrov").await;
+    let pay = async |bank: &TestSchemeBank, id: &str, name: &str| {
+        let mut order = TestSchemeBank::sample_order_request(id, "1.00");
+        name.clone_into(&mut order.creditor.name);
+        bank.engine().submit_order(order, "ann").await.unwrap().status_name()
+    };
+    assert_eq!(pay(&bank, "first", "Boris Wetrow").await, "held");
+    decide(&mut bank, "first", "clear").await;
+    bank.receive_status_report("first", None).await;
+    for days in [2, 33] {
+        bank.engine().delete_expired_records(30, now_ms() + days * 24 * 3_600_000).unwrap();
+    }
+    bank.restart_engine().await;
+    assert!(bank.engine().lookup_payment("first").is_err());
+    assert_eq!(pay(&bank, "second", "Boris Wetrow").await, "sent");
+    assert_eq!(pay(&bank, "third", "Boris Vetroff").await, "held");
+}
+
+#[tokio::test]
 async fn acceptance_without_posting_is_followed_by_each_later_status() {
     for (decision, last) in [("clear", "ACCC"), ("block", "BLCK")] {
         let mut bank = TestSchemeBank::with_profile(FEDNOW, "", None).await;
@@ -132,6 +205,11 @@ async fn only_the_schemes_reasons_are_sent_and_a_recall_waits_for_its_response()
     )
     .await;
     assert_eq!(last_sent_status(&mut bank), (StatusCode::REJECTED, Some("AG09".to_owned())));
+
+    bank.receive_incoming_payment("T2", ANN_ACCOUNT, 500, "gift").await;
+    bank.receive_status_report("T2", None).await;
+    let error = bank.perform_operation("T2", "return", json!({"reason": "DUPL"}), "ann").await.unwrap_err();
+    assert!(error.to_string().contains("AM05"), "{error}");
 
     bank.submit_sample_order("rent", "100.00").await;
     bank.receive_status_report("rent", None).await;

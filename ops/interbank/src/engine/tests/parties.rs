@@ -55,6 +55,22 @@ async fn address_without_a_town_is_rejected_before_anything_is_reserved() {
 }
 
 #[tokio::test]
+async fn texts_are_sent_in_the_schemes_characters_and_references_unchanged_or_not_at_all() {
+    let mut bank = TestSchemeBank::new("", None).await;
+    let mut order = TestSchemeBank::sample_order_request("rent", "10.00");
+    (order.creditor.name, order.remittance) = ("Åsa & Сергей".to_owned(), Some("Straße\n#7".to_owned()));
+    for (reference, name) in [("no_7", "Luc".to_owned()), ("no-7", "ß".repeat(71))] {
+        let mut invalid = order.clone();
+        (invalid.reference, invalid.creditor.name) = (Some(reference.to_owned()), name);
+        assert_eq!(bank.engine().submit_order(invalid, "ann").await.unwrap_err().exit_code(), 2);
+    }
+    assert_eq!(bank.engine().submit_order(order, "ann").await.unwrap().terms.creditor.name, "Åsa & Сергей");
+    let IsoMessageBody::Transfers(sent) = &bank.sent_messages()[0].body else { panic!("not a transfer") };
+    assert_eq!(sent[0].creditor.name.as_deref(), Some("Asa + Sergey"));
+    assert_eq!(sent[0].remittance.as_deref(), Some("Strasse .7"));
+}
+
+#[tokio::test]
 async fn incoming_payment_names_every_party_and_repeats_one_that_was_stored_without_them() {
     let mut bank = TestSchemeBank::new("", None).await;
     let plain = bank.receive_incoming_payment("T1", ANN_ACCOUNT, 500, "gift").await.terms;

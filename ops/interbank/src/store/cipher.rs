@@ -12,19 +12,17 @@
 
 use fen_encryption::Keys;
 use fen_encryption::keys::has_encryption_header;
+use fen_store::disk::Disk;
 use ring::aead::{AES_256_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
 use ring::rand::{SecureRandom as _, SystemRandom};
-use std::fs::{self, File, OpenOptions};
-use std::io::{self, Write as _};
-use std::os::unix::fs::OpenOptionsExt as _;
-use std::path::Path;
+use std::io;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 /// The name to which the encrypted data key is bound.
 const DATA_KEY_NAME: &str = "fen-interbank data key";
 
 /// The data key of a state directory. See the module documentation.
-pub(crate) struct StateCipher {
+pub(super) struct StateCipher {
     key: LessSafeKey,
     first_nonce: u128,
     nonces_used: AtomicU64,
@@ -40,20 +38,10 @@ fn invalid_data_error(cause: impl Into<Box<dyn std::error::Error + Send + Sync>>
     io::Error::new(io::ErrorKind::InvalidData, cause)
 }
 
-fn write_data_key_file(directory: &Path, secret: &[u8], keys: Option<&Keys>) -> io::Result<()> {
-    let content = keys.map_or_else(|| Ok(secret.to_vec()), |keys| keys.seal(DATA_KEY_NAME, secret));
-    let temporary = directory.join("key.part");
-    let mut file = OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(&temporary)?;
-    file.write_all(&content.map_err(io::Error::other)?)?;
-    file.sync_all()?;
-    fs::rename(temporary, directory.join("key"))?;
-    File::open(directory)?.sync_all()
-}
-
 impl StateCipher {
     /// Reads the directory's data key, or creates one if `may_create`. Encrypts it with the bank's newest key.
-    pub(crate) fn open(directory: &Path, keys: Option<&Keys>, may_create: bool) -> io::Result<Self> {
-        let (secret, is_current) = match (fs::read(directory.join("key")), keys) {
+    pub(super) fn open(disk: &dyn Disk, keys: Option<&Keys>, may_create: bool) -> io::Result<Self> {
+        let (secret, is_current) = match (disk.open("key".as_ref()).and_then(|file| file.read_all()), keys) {
             (Ok(stored), None) if has_encryption_header(&stored) => {
                 return Err(invalid_data_error("it is encrypted; set `key` or `key_command`"));
             }
@@ -71,14 +59,15 @@ impl StateCipher {
         let key = UnboundKey::new(&AES_256_GCM, &secret)
             .map_err(|_| invalid_data_error("the file `key` is corrupt"))?;
         if !is_current {
-            write_data_key_file(directory, &secret, keys)?;
+            let content = keys.map_or_else(|| Ok(secret.clone()), |keys| keys.seal(DATA_KEY_NAME, &secret));
+            disk.replace("key".as_ref(), "key.part".as_ref(), &content.map_err(io::Error::other)?)?;
         }
         let first_nonce = u128::from_le_bytes(random_bytes()?);
         Ok(Self { key: LessSafeKey::new(key), first_nonce, nonces_used: AtomicU64::new(0) })
     }
 
     /// Encrypts a record that is stored under `name`.
-    pub(crate) fn encrypt(&self, name: &[u8], plaintext: &[u8]) -> io::Result<Vec<u8>> {
+    pub(super) fn encrypt(&self, name: &[u8], plaintext: &[u8]) -> io::Result<Vec<u8>> {
         let number = self.first_nonce.wrapping_add(self.nonces_used.fetch_add(1, Ordering::Relaxed).into());
         let [nonce @ .., _, _, _, _] = number.to_le_bytes();
         let mut record = Vec::with_capacity(NONCE_LEN + plaintext.len() + AES_256_GCM.tag_len());
@@ -91,7 +80,7 @@ impl StateCipher {
     }
 
     /// Decrypts a record that was stored under `name`.
-    pub(crate) fn decrypt(&self, name: &[u8], mut record: Vec<u8>) -> io::Result<Vec<u8>> {
+    pub(super) fn decrypt(&self, name: &[u8], mut record: Vec<u8>) -> io::Result<Vec<u8>> {
         let corrupt =
             || invalid_data_error("a record is corrupt, or the file `key` belongs to another directory");
         let nonce = Nonce::assume_unique_for_key(*record.first_chunk().ok_or_else(corrupt)?);
@@ -108,10 +97,10 @@ mod tests {
 
     #[test]
     fn records_stay_readable_when_the_banks_key_is_added_and_rotated() {
-        let directory = tempfile::tempdir().unwrap();
+        let disk = fen_store::disk::MemoryDisk::new();
         let open = |digits: &[&str]| {
             let lines: Vec<String> = digits.iter().map(|digit| digit.repeat(64)).collect();
-            StateCipher::open(directory.path(), Keys::read(&lines.join("\n")).ok().as_ref(), true)
+            StateCipher::open(&disk, Keys::read(&lines.join("\n")).ok().as_ref(), true)
         };
         let record = open(&[]).unwrap().encrypt(b"payer", b"Ann Weber").unwrap();
         for keys in [&["1"][..], &["2", "1"], &["2"]] {
@@ -120,7 +109,7 @@ mod tests {
         assert!(open(&["1"]).is_err());
         assert!(open(&[]).is_err());
         assert!(open(&["2"]).unwrap().decrypt(b"payee", record).is_err());
-        fs::remove_file(directory.path().join("key")).unwrap();
-        assert!(StateCipher::open(directory.path(), None, false).is_err());
+        disk.remove("key".as_ref()).unwrap();
+        assert!(StateCipher::open(&disk, None, false).is_err());
     }
 }
