@@ -6,8 +6,13 @@ use fen_access::Role;
 use fen_access::access::Scope;
 use fen_access::request::{AccessControlRequest, AccessReply};
 use fen_api::{Client, ClusterConnection, ErrorCause, ErrorCode};
-use fen_book::{AccountId, CreateTransferStatus, Reply, Timestamp, Transfer};
-use fen_connection::Connection;
+use fen_book::loan::command::LoanReply;
+use fen_book::reversal::reversal_id;
+use fen_book::{
+    Account, AccountFlags, AccountId, Code, CreateTransferStatus, ProductNumber, Reply, Timestamp, Transfer,
+    TransferFlags,
+};
+use fen_connection::{Connection, Preview};
 use fen_ledger::lending::{
     ALL_AMOUNTS_DUE, Amortisation, Day, LoanAction, LoanNumber, LoanRequest, NewLoan, Percent, Period,
     PeriodUnit, Product, Rate, SpecifiedTerms,
@@ -15,15 +20,12 @@ use fen_ledger::lending::{
 use fen_ledger::{Amount, Body, Ledger, NewAccount, TransferId};
 use fen_net::CertificateAuthority;
 use serde_json::{Value, json};
+use std::collections::BTreeSet;
 use std::error::Error;
 use tokio::runtime::Handle;
 use tokio::task::block_in_place;
 
-/// Lends, previews the first instalment and collects it. Returns the borrower's posted debits and credits.
-fn lend_and_collect(bank: &dyn Connection) -> Result<(Amount, Amount), Box<dyn Error>> {
-    let anna = bank.create_customer(NewAccount::new(1, CNY))?;
-    bank.add_account(anna.customer_id, NewAccount::new(2, CNY))?;
-    assert!(bank.add_account(99, NewAccount::new(3, CNY)).is_err());
+fn register_product(bank: &dyn Connection) -> ProductNumber {
     let terms = SpecifiedTerms {
         period: Some(Period { unit: PeriodUnit::Month, every: 1 }),
         periods: Some(5),
@@ -31,7 +33,15 @@ fn lend_and_collect(bank: &dyn Connection) -> Result<(Amount, Amount), Box<dyn E
         rate: Percent::parse("0.05").map(Rate::daily),
         ..SpecifiedTerms::default()
     };
-    let product = bank.register_product(Product { id: 101, ledger: CNY, terms, ..Product::default() })?;
+    bank.register_product(Product { id: 101, ledger: CNY, terms, ..Product::default() }).unwrap()
+}
+
+/// Lends, previews the first instalment and collects it. Returns the borrower's posted debits and credits.
+fn lend_and_collect(bank: &dyn Connection) -> Result<(Amount, Amount), Box<dyn Error>> {
+    let anna = bank.create_customer(NewAccount::new(1, CNY))?;
+    bank.add_account(anna.customer_id, NewAccount::new(2, CNY))?;
+    assert!(bank.add_account(99, NewAccount::new(3, CNY)).is_err());
+    let product = register_product(bank);
     let (request, day) =
         (|id| LoanRequest::new(TransferId::new(id), LoanNumber(5)), |text| Day::parse(text).unwrap());
     bank.disburse(
@@ -118,34 +128,136 @@ async fn one_program_runs_on_an_embedded_ledger_and_on_clusters() {
     }
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn payment_between_shards_is_rejected_by_name() {
-    let cluster = TestCluster::bootstrap(2, None).await;
-    let customers: Vec<AccountId> = (1..=12).map(customer).collect();
-    cluster.open_accounts(&[&[BANK], &customers[..]].concat()).await;
-    cluster.client.create_transfers(&[pay(1, BANK, customers[0], 100)]).await.unwrap();
-    let (mut previewed, mut rejected) = (0, 0);
-    for payee in &customers[1..] {
-        match cluster.client.preview(&Body::Transfers(vec![pay(2, customers[0], *payee, 100)])).await {
-            Ok(preview) => {
-                assert_eq!((preview.postings.len(), preview.accounts.len()), (1, 2));
-                previewed += 1;
-            }
-            Err(error) => {
-                assert_eq!(error.error_cause(), Some(&ErrorCause::SpansShards), "{error}");
-                rejected += 1;
-            }
-        }
+/// Returns a preview without what depends on the time: timestamps, and the ids that derive from them or number a loan's legs.
+fn without_time(mut preview: Preview) -> (Vec<String>, Preview) {
+    for posting in &mut preview.postings {
+        let id = if fen_ledger::loan_posting(posting).is_some() { TransferId::ZERO } else { posting.id };
+        *posting = Transfer { id, timestamp: Timestamp::ZERO, ..*posting };
     }
-    assert!(previewed > 0 && rejected > 0, "{previewed} previewed, {rejected} rejected");
-    assert_eq!(cluster.balance(customers[0]).await, 100);
+    for account in &mut preview.accounts {
+        account.timestamp = Timestamp::ZERO;
+    }
+    (statuses(&std::mem::replace(&mut preview.reply, Reply::Done)), preview)
+}
+
+#[allow(clippy::wildcard_enum_match_arm, reason = "the test sends no other commands")]
+fn statuses(reply: &Reply) -> Vec<String> {
+    match reply {
+        Reply::Transfers(outcomes) => outcomes.iter().map(|outcome| outcome.status.to_string()).collect(),
+        Reply::Loans(LoanReply::Orders(all)) => {
+            all.iter().map(|outcome| outcome.status.to_string()).collect()
+        }
+        other => panic!("{other:?}"),
+    }
+}
+
+/// Returns payments, chains and reversals between `accounts`, and events of loan 5. Some overdraw, and some are retries.
+fn random_commands(seed: u64, accounts: &[AccountId]) -> Vec<Body> {
+    let mut state = seed;
+    let mut below = |bound: usize| {
+        state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
+        usize::try_from(state >> 33).unwrap() % bound
+    };
+    let (mut commands, mut payments, mut repayments) = (Vec::<Body>::new(), Vec::<Transfer>::new(), vec![1]);
+    for step in 1..=60 {
+        let mut payment = |leg| {
+            let payer = below(accounts.len());
+            let payee = (payer + 1 + below(accounts.len() - 1)) % accounts.len();
+            pay(step * 100 + leg, accounts[payer], accounts[payee], 1 + below(700) as u128)
+        };
+        let (first, second, third) = (payment(1), payment(2), payment(3));
+        let event = LoanRequest::new(TransferId::new(step * 100), LoanNumber(5));
+        commands.push(match below(8) {
+            2 => Body::Transfers(vec![first.linked(), second.linked(), third]),
+            3 if !payments.is_empty() => {
+                let paid = payments.swap_remove(below(payments.len()));
+                let back = pay(reversal_id(paid.id).get(), paid.credit_account_id, paid.debit_account_id, 0);
+                Body::Transfers(vec![Transfer { amount: paid.amount, user_data_128: paid.id.get(), ..back }])
+            }
+            4 | 5 => {
+                repayments.push(step * 100);
+                let account_id = accounts[1 + below(accounts.len() - 1)];
+                event
+                    .operation(LoanAction::Repay { account_id, amount: first.amount, in_advance: None })
+                    .into()
+            }
+            6 => {
+                event.operation(LoanAction::Reverse { event_id: repayments[below(repayments.len())] }).into()
+            }
+            7 if !commands.is_empty() => commands[below(commands.len())].clone(),
+            _ => {
+                payments.push(first);
+                Body::Transfers(vec![first])
+            }
+        });
+    }
+    commands
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn preview_across_shards_gives_what_one_book_gives() {
+    let accounts: Vec<AccountId> = [BANK].into_iter().chain((1..=7).map(customer)).collect();
+    let set_up = |bank: &dyn Connection| {
+        let open = |id: &AccountId| {
+            let flags =
+                if *id == BANK { AccountFlags::NONE } else { AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS };
+            Account { id: *id, ledger: CNY, code: Code::new(1), flags, ..Account::default() }
+        };
+        bank.execute(Body::Accounts(accounts.iter().map(open).collect())).unwrap();
+        let funds = accounts[1..].iter().zip(11..).map(|(account, id)| pay(id, BANK, *account, 900));
+        bank.execute(Body::Transfers(funds.collect())).unwrap();
+        let request =
+            LoanRequest::new(TransferId::new(1), LoanNumber(5)).on(Day::parse("2026-03-02").unwrap());
+        bank.disburse(request, NewLoan::new(register_product(bank), accounts[1], Amount::new(9_000)))
+            .unwrap();
+        bank.close_day(Day::parse("2026-04-03").unwrap()).unwrap();
+    };
+    let cluster = TestCluster::bootstrap(3, None).await;
+    let shards = ClusterConnection::from_client(Handle::current(), cluster.client.clone());
+    let (book, shards): (&dyn Connection, &dyn Connection) = (&Ledger::in_memory(Timestamp::new(1)), &shards);
+    let (mut seen, mut posting_count) = (BTreeSet::new(), 0);
+    block_in_place(|| {
+        set_up(book);
+        set_up(shards);
+        for command in random_commands(1, &accounts) {
+            let [expected, actual] =
+                [book, shards].map(|bank| without_time(bank.preview(command.clone()).unwrap()));
+            assert_eq!(actual, expected, "{command:?}");
+            // The preview has used no id, and the write does what it showed.
+            for bank in [book, shards] {
+                assert_eq!(statuses(&bank.execute(command.clone()).unwrap()), expected.0, "{command:?}");
+            }
+            for account in &actual.1.accounts {
+                let posted = shards.account(account.id).unwrap().unwrap();
+                assert_eq!(Account { timestamp: Timestamp::ZERO, ..posted }, *account, "{command:?}");
+            }
+            posting_count += actual.1.postings.len();
+            seen.extend(actual.0);
+        }
+        // A reservation between shards is no transaction.
+        let reserve =
+            |payee: &AccountId| Transfer { flags: TransferFlags::PENDING, ..pay(9, accounts[1], *payee, 0) };
+        let errors = accounts[2..]
+            .iter()
+            .filter_map(|payee| shards.preview(Body::Transfers(vec![reserve(payee)])).err());
+        let causes: Vec<_> = errors.map(|error| error.cause().cloned()).collect();
+        assert!(
+            !causes.is_empty() && causes.iter().all(|cause| *cause == Some(ErrorCause::SpansShards)),
+            "{causes:?}"
+        );
+    });
+    let wanted = ["created", "exists", "exceeds_credits", "linked_event_failed"];
+    assert!(
+        posting_count > 30 && wanted.iter().all(|status| seen.contains(*status)),
+        "{posting_count} {seen:?}"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn preview_is_authorised_like_the_write_and_stores_nothing() {
-    async fn preview(client: &Client, transfer: Transfer) -> Result<Reply, ErrorCode> {
+    async fn preview(client: &Client, transfer: Transfer) -> Result<(bool, usize), ErrorCode> {
         let result = client.preview(&Body::Transfers(vec![transfer])).await;
-        result.map(|preview| preview.reply).map_err(|error| error.code())
+        result.map(|preview| (preview.needs_approval, preview.postings.len())).map_err(|error| error.code())
     }
 
     let ca = CertificateAuthority::create().unwrap();
@@ -169,22 +281,22 @@ async fn preview_is_authorised_like_the_write_and_stores_nothing() {
         );
     }
     let clerk = client(&cluster, &ca, "clerk");
-    assert_eq!(preview(&clerk, pay(1, BANK, anna, 5_001)).await, Err(ErrorCode::ApprovalRequired));
+    assert_eq!(preview(&clerk, pay(1, BANK, anna, 5_001)).await, Ok((true, 1)));
     // Previews use none of the daily limit, but see what a payment has used.
     for _ in 0..3 {
-        preview(&clerk, pay(1, BANK, anna, 4_000)).await.unwrap();
+        assert_eq!(preview(&clerk, pay(1, BANK, anna, 4_000)).await, Ok((false, 1)));
     }
     assert_eq!(
         clerk.create_transfers(&[pay(1, BANK, anna, 4_000)]).await.unwrap()[0].status,
         CreateTransferStatus::Created
     );
-    assert_eq!(preview(&clerk, pay(2, BANK, anna, 4_000)).await, Err(ErrorCode::ApprovalRequired));
-    preview(&clerk, pay(1, BANK, anna, 4_000)).await.unwrap();
+    assert_eq!(preview(&clerk, pay(2, BANK, anna, 4_000)).await, Ok((true, 1)));
+    assert_eq!(preview(&clerk, pay(1, BANK, anna, 4_000)).await, Ok((false, 0)));
     let proposals = access_request(&cluster.client, AccessControlRequest::ListProposals).await.unwrap();
     assert!(matches!(&proposals, AccessReply::Proposals(all) if all.is_empty()), "{proposals:?}");
 
     // An opening that collides with an account in another currency does not reveal that account.
-    let collision = Body::Accounts(vec![fen_book::Account {
+    let collision = Body::Accounts(vec![Account {
         id: anna,
         ..NewAccount::new(1, fen_book::LedgerCode::new(840)).to_account(None)
     }]);

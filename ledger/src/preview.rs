@@ -1,28 +1,10 @@
 //! Shows what a command would do, without logging it. See [`fen_book::preview`] for the mechanism.
 
 use crate::error::LedgerResult;
-use crate::shard::Shard;
 use crate::stop::catch_panic;
 use crate::{Backend, Body, Ledger, lock_and_expire};
 use fen_book::preview::ReadLoan;
-use fen_book::{Behaviour, Book, Command, CrossShardFacts, Prefetch, Preview, Timestamp};
-
-impl Shard {
-    /// Previews a command on `clone`, a clone of this shard's book. A failed assertion is an error.
-    ///
-    /// # Errors
-    /// Also returns an error if history that the command refers to cannot be read.
-    pub fn preview<L>(
-        &self,
-        clone: Book,
-        command: &Command<'_>,
-        now: Timestamp,
-        read_loan: ReadLoan<L>,
-    ) -> LedgerResult<Preview<L>> {
-        let prefetch = self.prefetch(command, &CrossShardFacts::default())?;
-        catch_panic(|| clone.into_preview(command, now, &prefetch, read_loan))
-    }
-}
+use fen_book::{Behaviour, CrossShardFacts, Prefetch, Preview};
 
 impl Ledger {
     /// Returns the reply that a command would get now, its postings, and the accounts and loans as it would leave them.
@@ -57,7 +39,8 @@ impl Ledger {
                     let mut clone = shard.book().clone();
                     // The log activates the newest rules before the first command that this release writes.
                     clone.set_behaviour_version(Behaviour::NEWEST);
-                    shard.preview(clone, &body.command(), now, read_loan)
+                    let prefetch = shard.prefetch(&body.command(), &CrossShardFacts::default())?;
+                    catch_panic(|| clone.into_preview(&body.command(), now, &prefetch, read_loan))
                 })?
             }
         }

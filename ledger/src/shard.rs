@@ -193,6 +193,22 @@ impl Shard {
         self.repairer = repairer;
     }
 
+    /// Runs `work` on a copy-on-write copy of this shard, which shares its history. A failed assertion is an error.
+    ///
+    /// # Errors
+    /// Returns an error if `work` panics.
+    pub fn with_copy<T>(&self, work: impl FnOnce(Self) -> T) -> LedgerResult<T> {
+        let copy = Self {
+            book: self.book.clone(),
+            journal: Arc::clone(&self.journal),
+            repairer: self.repairer.clone(),
+            day_end_replay_cost: DayEndReplayCost::default(),
+            corruption_marker: self.corruption_marker.clone(),
+            ..*self
+        };
+        crate::stop::catch_panic(|| work(copy))
+    }
+
     /// Returns the book for reading.
     pub fn book(&self) -> &Book {
         &self.book

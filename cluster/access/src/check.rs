@@ -90,11 +90,16 @@ impl CompiledScope {
     }
 }
 
+/// These close the whole bank's books, after work that a role for some currencies or products could do only in part.
+const CLOSING: Permissions = Permissions::from_slice(&[Permission::CloseDays, Permission::ClosePeriods]);
+
 /// A principal's effective permissions from all of their roles.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub struct EffectivePermissions {
     principal_number: u16,
     all_permissions: Permissions,
+    /// The [`CLOSING`] permissions of roles whose scope excludes them.
+    withheld_permissions: Permissions,
     /// The permissions that have no scope restriction.
     unscoped_permissions: Permissions,
     scopes: Vec<CompiledScope>,
@@ -108,6 +113,7 @@ pub struct EffectivePermissions {
 pub(crate) static NO_PERMISSIONS: EffectivePermissions = EffectivePermissions {
     principal_number: 0,
     all_permissions: Permissions::NONE,
+    withheld_permissions: Permissions::NONE,
     unscoped_permissions: Permissions::NONE,
     scopes: Vec::new(),
     bank_account_permissions: Permissions::NONE,
@@ -126,7 +132,9 @@ impl EffectivePermissions {
     }
 
     pub(crate) fn add_role(&mut self, role: Role, scope: &Scope) {
-        let permissions = role.permissions();
+        let is_partial = role != Role::Operator && !(scope.ledgers.is_empty() && scope.products.is_empty());
+        let permissions = if is_partial { role.permissions().without(CLOSING) } else { role.permissions() };
+        self.withheld_permissions = self.withheld_permissions.union(role.permissions().without(permissions));
         self.all_permissions = self.all_permissions.union(permissions);
         if role != Role::Teller {
             self.bank_account_permissions = self.bank_account_permissions.union(permissions);
@@ -315,6 +323,10 @@ impl PermissionTable {
         }
         match self.0.get(principal) {
             Some(effective) if effective.has_permission(operation.permission()) => Ok(effective),
+            Some(effective) if effective.withheld_permissions.has(operation.permission()) => {
+                let subject = "the whole bank, whose books this closes".to_owned();
+                Err(AccessDenial::OutOfScope { principal: principal.clone(), operation, subject })
+            }
             Some(_) | None => Err(AccessDenial::MissingRole { principal: principal.clone(), operation }),
         }
     }

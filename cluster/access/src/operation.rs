@@ -112,7 +112,7 @@ macro_rules! all_operations {
             /// Unblocks a customer, or raises their payment, balance or debt limits.
             LiftCustomer "lift_customer_limits" Lend Never,
             /// Closes business dates.
-            CloseDay "day_end" OperateCluster Never,
+            CloseDay "day_end" CloseDays Never,
 
             // Payment files and standing instructions.
             /// Reads the list of payment files and their progress.
@@ -133,9 +133,11 @@ macro_rules! all_operations {
             /// sends its items.
             KeepTexts "keep_texts" StoreRemittanceTexts Never,
             /// Erases a file's remittance texts.
-            EraseTexts "erase_texts" SubmitPaymentFiles Never,
-            /// Creates or cancels a standing instruction.
+            EraseTexts "erase_texts" EraseFromPaymentFiles Never,
+            /// Creates a standing instruction.
             Instruct "standing_instruction" SubmitPaymentFiles Never,
+            /// Cancels a standing instruction.
+            CancelInstruction "cancel_instruction" EraseFromPaymentFiles Never,
 
             // Nodes and shards.
             /// Reads the cluster status.
@@ -212,6 +214,9 @@ impl Operation {
             | Permission::PostToGeneralLedger
             | Permission::OpenBankAccounts
             | Permission::ActAlone
+            | Permission::CloseDays
+            | Permission::ClosePeriods
+            | Permission::EraseFromPaymentFiles
             | Permission::GrantAccess => true,
         }
     }
@@ -231,6 +236,7 @@ impl Operation {
             | Permission::ReportFileProgress
             | Permission::PostToGeneralLedger
             | Permission::OpenBankAccounts
+            | Permission::EraseFromPaymentFiles
             | Permission::StoreRemittanceTexts => true,
             // The audit log line includes the subject of the proposal.
             Permission::ViewProductsAndProposals => {
@@ -244,8 +250,19 @@ impl Operation {
             | Permission::BackUp
             | Permission::ReadGrantsAndAuditLog
             | Permission::ActAlone
+            | Permission::CloseDays
+            | Permission::ClosePeriods
             | Permission::GrantAccess => false,
         }
+    }
+
+    /// Returns the operation whose permission a log entry needs under its behaviour version.
+    #[must_use]
+    pub fn under(self, behaviour: fen_book::Behaviour) -> Self {
+        // Until then, only operators closed days, and only submitters cancelled instructions.
+        let earlier = [(Self::CloseDay, Self::Restart), (Self::CancelInstruction, Self::Instruct)];
+        let found = earlier.into_iter().find(|(now, _)| *now == self && !behaviour.separates_duties());
+        found.map_or(self, |(_, earlier)| earlier)
     }
 
     /// Looks up an operation by name.

@@ -33,7 +33,7 @@ pub enum Permission {
     Lend,
     /// Managing products.
     ManageProducts,
-    /// Submitting and cancelling files, and managing standing instructions.
+    /// Submitting and cancelling files, and creating standing instructions.
     SubmitPaymentFiles,
     /// Approving payment files that others have submitted.
     ApprovePaymentFiles,
@@ -41,7 +41,7 @@ pub enum Permission {
     ReportFileProgress,
     /// Uploading payers' names and remittance texts to the nodes.
     StoreRemittanceTexts,
-    /// Operating nodes and shards, and closing days.
+    /// Operating nodes and shards, and reopening periods.
     OperateCluster,
     /// Running an audit of the ledger.
     VerifyLedger,
@@ -59,6 +59,12 @@ pub enum Permission {
     OpenBankAccounts,
     /// Doing without a second person what otherwise needs approval.
     ActAlone,
+    /// Running day-end.
+    CloseDays,
+    /// Closing months and quarters.
+    ClosePeriods,
+    /// Cancelling standing instructions and erasing remittance texts, which the erasure of a customer includes.
+    EraseFromPaymentFiles,
 }
 
 /// A set of permissions.
@@ -88,6 +94,12 @@ impl Permissions {
         Self(self.0 | other.0)
     }
 
+    /// Returns the set without the permissions of another.
+    #[must_use]
+    pub(crate) const fn without(self, other: Self) -> Self {
+        Self(self.0 & !other.0)
+    }
+
     /// Returns whether the set contains a permission.
     pub const fn has(self, permission: Permission) -> bool {
         self.0 & (1 << permission as u8) != 0
@@ -108,7 +120,7 @@ fen_terms::named! {
         /// Submits payment files.
         #[serde(rename = "submitter")]
         PaymentFileSubmitter = "submitter",
-        /// Approves payment files and executes them.
+        /// Approves payment files and executes them, and runs day-end, which executes those that are due.
         #[serde(rename = "releaser")]
         PaymentFileApprover = "releaser",
         /// Defines products.
@@ -122,7 +134,7 @@ fen_terms::named! {
         /// Forwards the change feed, but cannot look up customers.
         #[serde(rename = "relay")]
         ChangeFeedRelay = "relay",
-        /// Posts to the general ledger, with the approval of a second accountant.
+        /// Posts to the general ledger, with the approval of a second accountant, and closes periods.
         Accountant = "accountant",
         /// A program that does what a teller does, on all of the bank's accounts, and opens such accounts.
         PaymentService = "payment_service",
@@ -163,6 +175,8 @@ impl Role {
                 May::OpenAccounts,
                 May::TakeRepayments,
                 May::Lend,
+                May::ReadPaymentFiles,
+                May::EraseFromPaymentFiles,
             ]),
             Self::PaymentFileSubmitter => Permissions::from_slice(&[
                 May::ViewProductsAndProposals,
@@ -170,6 +184,7 @@ impl Role {
                 May::FollowChangeFeed,
                 May::ReadPaymentFiles,
                 May::SubmitPaymentFiles,
+                May::EraseFromPaymentFiles,
                 May::StoreRemittanceTexts,
             ]),
             Self::PaymentFileApprover => Permissions::from_slice(&[
@@ -178,6 +193,7 @@ impl Role {
                 May::FollowChangeFeed,
                 May::ReadPaymentFiles,
                 May::ApprovePaymentFiles,
+                May::CloseDays,
                 May::ReportFileProgress,
                 May::StoreRemittanceTexts,
                 May::OpenAccounts,
@@ -192,6 +208,8 @@ impl Role {
             Self::Operator => Permissions::from_slice(&[
                 May::ViewProductsAndProposals,
                 May::OperateCluster,
+                May::CloseDays,
+                May::ClosePeriods,
                 May::VerifyLedger,
             ]),
             Self::Auditor => Permissions::from_slice(&[
@@ -219,6 +237,7 @@ impl Role {
                 May::ReadAggregates,
                 May::StoreRemittanceTexts,
                 May::PostToGeneralLedger,
+                May::ClosePeriods,
             ]),
             Self::PaymentService => {
                 Self::Teller.permissions().union(Permissions::from_slice(&[May::OpenBankAccounts]))

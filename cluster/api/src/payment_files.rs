@@ -262,6 +262,11 @@ impl Client {
             let message = wire::StandingInstructionQuery {
                 after,
                 of_day: which == InstructionFilter::OfDay,
+                debit_account_id: if let InstructionFilter::OfPayer(payer) = which {
+                    Some(payer.get().into())
+                } else {
+                    None
+                },
                 limit: REGISTRY_ENTRIES_PER_PAGE_MAX,
             };
             let list = call!(self.call_with_retry, new_payment_files_client.standing(message)).await?;

@@ -5,7 +5,7 @@
 //!
 //! ```text
 //! {"packed_preview":{"kind":2,"body":"…"}}
-//! {"reply":"…","postings":"…","accounts":"…","loans":[{…}]}
+//! {"reply":"…","postings":"…","accounts":"…","loans":[{…}],"needs_approval":false}
 //! ```
 
 use crate::client::Client;
@@ -76,6 +76,7 @@ pub fn encode_response(preview: &Preview) -> String {
         "postings": BASE64.encode(preview.postings.as_bytes()),
         "accounts": BASE64.encode(preview.accounts.as_bytes()),
         "loans": preview.loans,
+        "needs_approval": preview.needs_approval,
     })
     .to_string()
 }
@@ -88,6 +89,7 @@ pub fn decode_response(command: &Body, text: &str) -> Option<Preview> {
         postings: decode_records(&decode_bytes(&response["postings"])?)?,
         accounts: decode_records(&decode_bytes(&response["accounts"])?)?,
         loans: serde_json::from_value(response.get_mut("loans")?.take()).ok()?,
+        needs_approval: response["needs_approval"].as_bool()?,
     })
 }
 
@@ -138,6 +140,7 @@ fn decode_reply(command: &Body, bytes: &[u8]) -> Option<Reply> {
             &wire::Results::decode(bytes).ok()?.results,
             replies::decode_agreement_result,
         )?),
-        Body::Batch(_) | Body::Behave(_) | Body::Caller(_) | Body::Pulse => return None,
+        Body::Pulse => Reply::Done,
+        Body::Batch(_) | Body::Behave(_) | Body::Caller(_) => return None,
     })
 }

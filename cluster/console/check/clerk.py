@@ -34,7 +34,7 @@ class Clerk:
         self.page = browser.new_context(locale=language).new_page()
         self.page.set_default_timeout(TIMEOUT_MS)
         self.page.goto(link)
-        self.page.wait_for_url("**/console/")
+        self.page.wait_for_url(lambda url: "/console/login" not in url)
         self.clicks = 0
 
     def message(self, name: str) -> str:

@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
-"""Runs a branch's day, a collector's day and a month-end in a real browser, in each language of the console.
+"""Runs a branch's day, a collector's day and a month-end in a real browser, in each language of the console, and then
+each role's day on a cluster.
 
     cargo xtask browser
 
@@ -21,6 +22,7 @@ from datetime import date, timedelta
 from pathlib import Path
 
 import collector
+import roles
 from clerk import EXAMPLES, LANGUAGES, SCREENSHOTS, TIMEOUT_MS, Clerk
 from playwright.sync_api import Browser, expect, sync_playwright
 
@@ -241,8 +243,9 @@ def logged_in(
 def work(browser: Browser, arguments: argparse.Namespace, language: str) -> None:
     """Runs all tasks in one language."""
     names = {"en-US": {"wang": "Wang Wei", "li": "Anna Müller"}, "zh-CN": {"wang": "王伟", "li": "李娜"}}[language]
-    with logged_in(browser, arguments, language, empty_ledger) as clerk:
-        first_customer(clerk, names["wang"])
+    if not arguments.short or language != roles.LANGUAGE:
+        with logged_in(browser, arguments, language, empty_ledger) as clerk:
+            first_customer(clerk, names["wang"])
     with logged_in(browser, arguments, language, bank) as clerk:
         morning(clerk, names)
         afternoon(clerk, names)
@@ -257,7 +260,7 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("fen", help="the path of fen")
     parser.add_argument("--pictures", action="store_true", help="save screenshots of every task")
-    parser.add_argument("--short", action="store_true", help="run the collector's day and the month-end only in English")
+    parser.add_argument("--short", action="store_true", help="run the first customer and the collector's month only in English")
     arguments, _others = parser.parse_known_args()
     chromium = shutil.which("chromium") or sys.exit("chromium is not installed: apt-get install chromium")
     SCREENSHOTS.mkdir(parents=True, exist_ok=True)
@@ -266,6 +269,7 @@ def main() -> None:
         browser = playwright.chromium.launch(executable_path=chromium, args=OFFLINE_FLAGS)
         for language in LANGUAGES:
             work(browser, arguments, language)
+        roles.day(browser, arguments)
         browser.close()
     print("all tasks passed in every language")
 

@@ -213,3 +213,12 @@ pub(crate) fn render_detail(text: &str) -> Html {
         }
     }
 }
+
+/// Renders a node's own sentence: as it is in English, and as a technical detail in any other language.
+pub(crate) fn render_untranslated(text: &str) -> Html {
+    if MessageCatalog::current().language == Language::English {
+        html! { (text) }
+    } else {
+        render_detail(text)
+    }
+}

@@ -34,6 +34,7 @@ mod host;
 mod i18n;
 mod jobs;
 mod layout;
+mod logged;
 mod logins;
 mod menu;
 mod named;

@@ -190,10 +190,7 @@ async fn guarantor_pays_the_arrears_when_called() {
     let (security, add) =
         (officer.open("/console/loans/5/security").await, "/console/microfinance/add_guarantee");
     let guarantee = |account| [("guarantor_account_id", account), ("amount", "2,000.00")];
-    assert_shows(
-        &officer.submit(&security, add, &guarantee("9")).await,
-        &["Guarantor's account: no open account"],
-    );
+    assert_shows(&officer.submit(&security, add, &guarantee("9")).await, &["There is no account 9."]);
     let guaranteed = submit_and_follow(&mut officer, &security, add, &guarantee("1002")).await;
     for _resubmission in 0..2 {
         submit_and_follow(&mut officer, &guaranteed, "/console/microfinance/call_guarantee", &[]).await;

@@ -355,9 +355,7 @@ impl Gateway {
             // All accounts of a customer are on one shard.
             for home in self.home_shards(u128::from(*customer) << 64)? {
                 let part: wire::ShardAccountSearchResult = self.read_message(home, &query, call).await?;
-                for account in part.accounts {
-                    found = Some(found.unwrap_or(false) || scope.allows_ledger(account.ledger));
-                }
+                found = found.max(scope.allows_customer(part.accounts.iter().map(|account| account.ledger)));
             }
             Ok::<_, ServeError>(found.map(|is_visible| (*customer, is_visible)))
         });

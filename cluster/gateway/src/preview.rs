@@ -1,40 +1,68 @@
-//! Previews a write: authorises it like the write, finds its shard, and has that shard run it on a clone of its book.
+//! Previews a write: authorises and routes it like the write, and has its shards run it on copies of their ledgers.
 //!
 //! **Invariants.** A preview only reads. It uses no daily allowance and stores no proposal. It shows only the records
 //! that the caller could look up after the write.
 //!
-//! **Limit.** A command that the gateway would split, or check against other shards, is rejected with `spans_shards`.
+//! **Limit.** A command that needs several shards and is no [transaction](transactions) is rejected with `spans_shards`.
+
+mod transactions;
 
 use super::access::enforce_access_decision;
+use super::all_shards::add_account_part;
 use super::consents::check_withdrawal_accounts;
 use super::customer_closing::account_of_customer_closure;
 use super::microfinance::reject_security_messages;
 use super::new_shards::with_slot_check;
-use super::placement::{self, shard_of_customer};
-use super::{CallContext, Gateway};
-use fen_access::Operation;
+use super::placement::{self, shard_of_customer, stable_slot_by_shard};
+use super::{CallContext, Gateway, as_cluster};
+use bytes::Bytes;
 use fen_access::check::{ApprovalRole, EffectivePermissions};
-use fen_api::preview::{Preview, decode_response, encode_request};
-use fen_api::records;
-use fen_base::error::{ServeError, malformed_response};
-use fen_base::peer_request::ShardQuery;
+use fen_access::{AccessDenial, Operation};
+use fen_api::preview::Preview;
+use fen_api::{records, wire};
+use fen_base::error::ServeError;
+use fen_base::peer_request::{ShardQuery, decode_message};
 use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOperation};
 use fen_book::agreement::lending::DecidedLoan;
+use fen_book::clearing::is_clearing;
 use fen_book::home::{Home, home};
 use fen_book::loan::command::LoanCommand;
 use fen_book::loan::order::{LoanAction, LoanOperation};
-use fen_book::reversal::reversed_payment_id;
-use fen_book::{Reply, Transfer};
+use fen_book::{
+    Account, AccountId, CreateTransferStatus, Reply, Timestamp, TimestampedStatus, Transfer, TransferFlags,
+    TransferId,
+};
 use fen_ledger::Body;
 use fen_ledger::future_days::deposit_opening_dates;
 use fen_node::directory::Directory;
-use fen_node::directory::batch_split::{self, SubBatchesByShard};
+use fen_node::directory::batch_split::{self, UnroutedTransfers};
 use fen_node::directory::command_content::{CommandContent, GatewayAuthorisationFacts};
 use fen_raft::GroupId;
-use fen_shard::books::preview::spans_shards_error;
+use fen_shard::books::preview::{decode_preview, preview_query, spans_shards_error};
 use fen_shard::caller::Caller;
-use std::collections::BTreeSet;
+use fen_shard::command_subjects::iter_packed_records;
+use fen_shard::cross_shard_transfer::steps::unmark_cross_shard;
+use fen_shard::kind;
+use fen_shard::transaction::{PlacedTransfer, Transaction};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::{AtomicBool, Ordering};
 use zerocopy::IntoBytes as _;
+
+/// How a command is previewed.
+enum Route {
+    /// One shard runs the command.
+    Shard(GroupId),
+    /// Its events run as transactions, other than the transfers that the gateway itself rejects.
+    Transactions(Vec<Transaction>, Vec<UnroutedTransfers>),
+}
+
+/// The state of one preview.
+struct Previewer<'a> {
+    gateway: &'a Gateway,
+    directory: &'a Directory,
+    call: &'a CallContext,
+    needs_approval: AtomicBool,
+}
 
 fn has_several_shards(directory: &Directory) -> bool {
     directory.shards.len() > 1 || directory.may_use_clearing_accounts()
@@ -71,39 +99,87 @@ fn may_need_other_shards(operation: &AgreementOperation) -> bool {
         )
 }
 
-impl Gateway {
-    /// Returns what a command would do if it were executed now.
-    pub(super) async fn preview(&self, command: Body, call: &CallContext) -> Result<Preview, ServeError> {
-        command.check().map_err(ServeError::invalid_input)?;
-        let (directory, call) = (&self.directory(), &call.with_leader_only_reads());
-        let (group, command) = if let Body::Loans(body) = &command {
-            (Box::pin(self.admit_loan_preview(directory, body, call)).await?, command)
-        } else if let Body::Agreements(body) = &command {
-            Box::pin(self.admit_agreement_preview(directory, body, call)).await?
-        } else {
-            (Box::pin(self.admit_record_preview(directory, &command, call)).await?, command)
-        };
-        let (kind, body) = command.command().encode();
-        self.authorise_on_shards(kind, vec![(group, body)], call).await?;
-        let query = with_slot_check(directory, group, ShardQuery::Preview(encode_request(&command)));
-        let response = self.read_shard(group, &query, call).await?;
-        let mut preview =
-            decode_response(&command, &String::from_utf8_lossy(&response)).ok_or_else(malformed_response)?;
-        self.remove_unreadable_records(directory, &mut preview);
-        if has_several_shards(directory) {
-            // One shard has only its part of the bank's own accounts.
-            preview.accounts.retain(|account| home(account.id) != Home::Everywhere);
-        }
-        Ok(preview)
+impl Previewer<'_> {
+    async fn read(&self, group: GroupId, query: ShardQuery) -> Result<Bytes, ServeError> {
+        let query = with_slot_check(self.directory, group, query);
+        Box::pin(self.gateway.read_shard(group, &query, self.call)).await
     }
 
-    /// Authorises a command of accounts, transfers, limits or chains, and returns its shard.
-    async fn admit_record_preview(
-        &self,
-        directory: &Directory,
-        command: &Body,
-        call: &CallContext,
-    ) -> Result<GroupId, ServeError> {
+    async fn run(&self, command: Body) -> Result<Preview, ServeError> {
+        let (route, command) = if let Body::Loans(body) = &command {
+            (Box::pin(self.admit_loan_command(body)).await?, command)
+        } else if let Body::Agreements(body) = &command {
+            Box::pin(self.admit_agreement_command(body)).await?
+        } else {
+            (Box::pin(self.admit_records(&command)).await?, command)
+        };
+        let (reply, postings, parts) = match route {
+            Route::Shard(group) => {
+                let (kind, body) = command.command().encode();
+                self.authorise_on_shards(kind, vec![(group, body)]).await?;
+                let response = self.read(group, preview_query(&command, &[])).await?;
+                let (part, _) = decode_preview(&command, &response)?;
+                (part.reply.clone(), part.postings.clone(), BTreeMap::from([(group, part)]))
+            }
+            Route::Transactions(transactions, rejected) => {
+                let (mut reply, parts) = self.run_transactions(&command, &transactions).await?;
+                if let Reply::Transfers(outcomes) = &mut reply {
+                    for (index, status) in
+                        rejected.iter().flat_map(|one| one.event_indexes.clone().zip(one.event_statuses()))
+                    {
+                        outcomes.insert(index, TimestampedStatus { timestamp: Timestamp::ZERO, status });
+                    }
+                }
+                let ids = transactions.iter().flat_map(|one| {
+                    let loan_event = one.loan.as_ref().map(|loan| TransferId::new(loan.operation.id));
+                    one.events.iter().map(|event| event.transfer.id).chain(loan_event)
+                });
+                (reply, transactions::merge_postings(ids, parts.values())?, parts)
+            }
+        };
+        if postings.iter().any(|one| is_clearing(one.debit_account_id) || is_clearing(one.credit_account_id))
+        {
+            return Err(spans_shards_error("a payment that this command causes"));
+        }
+        let accounts = Box::pin(self.merge_accounts(&parts)).await?;
+        let mut loans: Vec<_> = parts.into_values().flat_map(|part| part.loans).collect();
+        loans.sort_by_key(|loan| loan.id.parse::<u128>().ok());
+        let needs_approval = self.needs_approval.load(Ordering::Relaxed);
+        Ok(Preview { reply, postings, accounts, loans, needs_approval })
+    }
+
+    /// Merges the shards' accounts. One of the bank's own is the sum of its parts, and is omitted if a shard is down.
+    async fn merge_accounts(&self, parts: &BTreeMap<GroupId, Preview>) -> Result<Vec<Account>, ServeError> {
+        let all = parts.values().flat_map(|part| &part.accounts).filter(|account| !is_clearing(account.id));
+        let mut merged: BTreeMap<AccountId, Account> = all.map(|account| (account.id, *account)).collect();
+        let is_divided = |id: &AccountId, _: &mut Account| {
+            self.directory.shards.len() > 1 && home(*id) == Home::Everywhere
+        };
+        let divided: Vec<AccountId> = merged.extract_if(.., is_divided).map(|(id, _)| id).collect();
+        if !divided.is_empty() {
+            let query = ShardQuery::Accounts(wire::Ids::new(divided.iter().map(|id| id.get())));
+            let responses = as_cluster(self.gateway.query_reachable_shards(&query, self.call)).await?;
+            let is_complete = responses.len() == self.directory.shards.len();
+            let mut sums = vec![None; divided.len()];
+            for (group, response) in responses.into_iter().filter(|_| is_complete) {
+                let changed = parts.get(&group).map_or(&[][..], |part| &part.accounts);
+                let current = decode_message::<wire::Accounts>(response)?.found;
+                for ((sum, id), current) in sums.iter_mut().zip(&divided).zip(current) {
+                    let changed = changed.iter().find(|account| account.id == *id);
+                    add_account_part(sum, changed.map(records::encode_account).or(current.account))?;
+                }
+            }
+            for sum in sums.iter().flatten() {
+                let account = records::decode_account(sum).map_err(ServeError::malformed)?;
+                merged.insert(account.id, account);
+            }
+        }
+        Ok(merged.into_values().collect())
+    }
+
+    /// Authorises and routes a command of accounts, transfers, limits or chains.
+    async fn admit_records(&self, command: &Body) -> Result<Route, ServeError> {
+        let Self { gateway, directory, call, .. } = *self;
         if matches!(command, Body::Batch(_)) {
             return Err(ServeError::invalid_input(
                 "a cluster cannot preview a command to the payment file registry",
@@ -111,19 +187,22 @@ impl Gateway {
         }
         let (kind, records) = command.command().encode();
         batch_split::reject_clearing_accounts(kind, records)?;
-        self.authorise_preview(directory, CommandContent::PackedRecords(kind, records), call).await?;
+        self.authorise(CommandContent::PackedRecords(kind, records)).await?;
         if !has_several_shards(directory) {
-            return first_shard(directory);
+            return first_shard(directory).map(Route::Shard);
         }
         let parts = match command {
             Body::Accounts(_) => batch_split::split_accounts_by_shard(directory, records, &BTreeSet::new())?,
             Body::Openings(_) => batch_split::split_openings_by_shard(directory, records, &BTreeSet::new())?,
             Body::Limits(_) => batch_split::split_limit_changes_by_shard(directory, records)?.1,
-            Body::Transfers(events) | Body::TransfersWithBalances(events) => {
-                self.split_local_transfers(directory, events, call).await?
+            Body::Transfers(events) => return self.route_transfers(events).await,
+            Body::TransfersWithBalances(events) => {
+                let route = self.route_transfers(events).await?;
+                let is_local = matches!(route, Route::Shard(_));
+                return if is_local { Ok(route) } else { Err(spans_shards_error("a batch with balances")) };
             }
             Body::ChainEnds(_) => {
-                let routes = self.route_chain_ends(directory, records, call).await?;
+                let routes = gateway.route_chain_ends(directory, records, call).await?;
                 if !routes.cross_shard_pending_ids.is_empty() {
                     return Err(spans_shards_error("this reservation"));
                 }
@@ -138,105 +217,132 @@ impl Gateway {
                 unreachable!("the command consists of records")
             }
         };
-        sole_shard(directory, parts.into_keys())
+        sole_shard(directory, parts.into_keys()).map(Route::Shard)
     }
 
-    /// Splits transfers by shard, if each stays within its shard.
-    async fn split_local_transfers(
-        &self,
-        directory: &Directory,
-        events: &[Transfer],
-        call: &CallContext,
-    ) -> Result<SubBatchesByShard, ServeError> {
-        if events.iter().any(|event| reversed_payment_id(event).is_some()) {
-            return Err(spans_shards_error("a reversal"));
+    /// Routes transfers. Unless one shard has them all, each chain or single transfer is a transaction.
+    async fn route_transfers(&self, events: &[Transfer]) -> Result<Route, ServeError> {
+        let (Self { gateway, directory, call, .. }, records) = (self, events.as_bytes());
+        let routes = gateway.route_posts_and_voids(directory, records, call).await?;
+        let invalid = gateway.invalid_sale_payment_reversals(directory, records, call).await?;
+        let mut split = routes.split_by_shard(directory, records, &invalid)?;
+        gateway.mark_reversed_reservations(&mut split.sub_batches_by_shard, call).await?;
+        let (mut shards, mut has_reservation) =
+            (split.shards_by_event, !routes.cross_shard_pending_ids.is_empty());
+        shards.resize(events.len(), None);
+        for (group, part) in &split.sub_batches_by_shard {
+            for (index, sent) in part.original_event_indexes.iter().zip(iter_packed_records(&part.records)) {
+                let (event, payee) = unmark_cross_shard(&sent).unwrap_or((sent, group.0));
+                shards[*index] = Some((*group, GroupId(payee)));
+                has_reservation |= event.pending_id != sent.pending_id;
+            }
         }
-        let routes = self.route_posts_and_voids(directory, events.as_bytes(), call).await?;
-        let split = routes.split_by_shard(directory, events.as_bytes(), &BTreeSet::new())?;
-        let is_local = split.unrouted_transfers.is_empty()
-            && routes.cross_shard_pending_ids.is_empty()
-            && split.sub_batches_by_shard.values().all(|part| !part.is_cross_shard);
-        if is_local { Ok(split.sub_batches_by_shard) } else { Err(spans_shards_error("this payment")) }
+        if has_reservation {
+            return Err(spans_shards_error("this reservation"));
+        }
+        let sides = shards.iter().flatten().flat_map(|(payer, payee)| [*payer, *payee]);
+        if let (Ok(group), []) = (sole_shard(directory, sides), &split.unrouted_transfers[..]) {
+            return Ok(Route::Shard(group));
+        }
+        let mut rejected = split.unrouted_transfers;
+        rejected.retain(|one| one.rejection_status != CreateTransferStatus::LinkedEventsCrossShards);
+        let skipped: BTreeSet<usize> = rejected.iter().flat_map(|one| one.event_indexes.clone()).collect();
+        let routed: Vec<_> =
+            events.iter().zip(shards).zip(0..).filter(|(_, index)| !skipped.contains(index)).collect();
+        let (slots, mut transactions) = (stable_slot_by_shard(directory), Vec::new());
+        let mut parts = BTreeMap::<GroupId, Vec<u8>>::new();
+        for chain in routed.split_inclusive(|((event, _), _)| !event.flags.contains(TransferFlags::LINKED)) {
+            let placed = chain.iter().map(|((event, shards), _)| {
+                let (payer, payee) = shards.filter(|_| !event.flags.contains(TransferFlags::IMPORTED))?;
+                let placed = PlacedTransfer::new(**event, payer.0, payee.0);
+                parts.entry(payer).or_default().extend(placed.to_marked().as_bytes());
+                Some(placed)
+            });
+            let placed = placed.collect::<Option<Vec<_>>>();
+            let transaction =
+                placed.and_then(|all| Transaction::new(all, |shard| slots.get(&shard).copied()));
+            transactions.push(transaction.ok_or_else(|| spans_shards_error("this reservation or exchange"))?);
+        }
+        let parts = parts.iter().map(|(group, part)| (*group, &part[..])).collect();
+        self.authorise_on_shards(kind::CREATE_TRANSFERS, parts).await?;
+        Ok(Route::Transactions(transactions, rejected))
     }
 
-    /// Authorises a loan command, and returns its shard.
-    async fn admit_loan_preview(
-        &self,
-        directory: &Directory,
-        body: &[u8],
-        call: &CallContext,
-    ) -> Result<GroupId, ServeError> {
+    /// Authorises and routes a loan command.
+    async fn admit_loan_command(&self, body: &[u8]) -> Result<Route, ServeError> {
+        let Self { gateway, directory, call, .. } = *self;
+        let first = first_shard(directory).map(Route::Shard);
         let events = match LoanCommand::decode(body).map_err(ServeError::invalid_input)? {
             LoanCommand::Orders(events) => events,
+            // Every shard has the same products.
             LoanCommand::PutProduct(product) => {
-                self.authorise_preview(directory, CommandContent::LoanProduct(&product), call).await?;
-                // Every shard has the same products.
-                return first_shard(directory);
+                return self.authorise(CommandContent::LoanProduct(&product)).await.and(first);
             }
             LoanCommand::DayEnd { through, .. } => {
                 if let Some(caller) = Caller::current() {
                     caller.record_operation(Operation::CloseDay, || "preview only: day-end".to_owned());
                 }
-                self.authorize_current_caller(Operation::CloseDay)?;
+                gateway.authorize_current_caller(Operation::CloseDay)?;
                 call.check_day_to_close(through)?;
-                if has_several_shards(directory) {
-                    return Err(spans_shards_error("a day-end"));
-                }
-                return first_shard(directory);
+                return if has_several_shards(directory) {
+                    Err(spans_shards_error("a day-end"))
+                } else {
+                    first
+                };
             }
         };
-        self.authorise_loan_preview(directory, &events, call).await?;
+        self.authorise_loan_events(&events).await?;
         if !has_several_shards(directory) {
-            return first_shard(directory);
+            return first;
         }
         let product_of = |event: &LoanOperation| {
             if let LoanAction::Disburse(opening) = &event.act { Some(opening.product_id) } else { None }
         };
-        let products = self.lookup_products(&events.iter().filter_map(product_of).collect::<Vec<_>>());
+        let products = gateway.lookup_products(&events.iter().filter_map(product_of).collect::<Vec<_>>());
         let mut limits = products.iter().flatten().map(|found| &found.product.limits);
         if limits.any(|limits| limits.exposure.is_some() || limits.borrowers.is_some()) {
             return Err(spans_shards_error(
                 "a loan of a product with a limit on its exposure or its borrowers",
             ));
         }
-        let group = sole_shard(directory, self.route_loan_events(directory, &events, call).await?)?;
-        let routed: Vec<_> = events.into_iter().map(|event| (group, event)).collect();
-        if self.remote_parties(directory, &routed, call).await?.iter().any(Option::is_some) {
-            return Err(spans_shards_error("this loan payment"));
+        let groups = gateway.route_loan_events(directory, &events, call).await?;
+        let routed: Vec<_> = groups.iter().copied().zip(events).collect();
+        let parties = gateway.remote_parties(directory, &routed, call).await?;
+        let sides = groups.into_iter().chain(parties.iter().flatten().map(|party| GroupId(party.shard)));
+        let only = sole_shard(directory, sides);
+        if only.is_ok() || routed.iter().any(|(_, event)| event.act.opening().is_some()) {
+            return self.require_business_date(only?).await.map(Route::Shard);
         }
-        self.require_business_date(group, call).await?;
-        Ok(group)
+        self.note_approval(gateway.authorise_operations(routed.clone(), call).await)?;
+        let slots = stable_slot_by_shard(directory);
+        let transaction = |((group, event), party): ((GroupId, LoanOperation), _)| {
+            let slot = *slots.get(&group.0).ok_or(ServeError::Busy)?;
+            Ok(Transaction::of_loan_event(event, (group.0, slot), party))
+        };
+        let transactions: Result<_, ServeError> = routed.into_iter().zip(parties).map(transaction).collect();
+        Ok(Route::Transactions(transactions?, Vec::new()))
     }
 
-    async fn authorise_loan_preview(
-        &self,
-        directory: &Directory,
-        events: &[LoanOperation],
-        call: &CallContext,
-    ) -> Result<(), ServeError> {
-        self.authorise_preview(directory, CommandContent::LoanEvents(events), call).await?;
-        self.check_first_date(directory, events.iter().map(|event| event.effective_on).collect(), call).await
+    async fn authorise_loan_events(&self, events: &[LoanOperation]) -> Result<(), ServeError> {
+        self.authorise(CommandContent::LoanEvents(events)).await?;
+        let dates = events.iter().map(|event| event.effective_on).collect();
+        self.gateway.check_first_date(self.directory, dates, self.call).await
     }
 
     /// Authorises an agreement command. Returns its shard, and the command that the shard would get.
-    async fn admit_agreement_preview(
-        &self,
-        directory: &Directory,
-        body: &[u8],
-        call: &CallContext,
-    ) -> Result<(GroupId, Body), ServeError> {
+    async fn admit_agreement_command(&self, body: &[u8]) -> Result<(Route, Body), ServeError> {
+        let Self { gateway, directory, call, .. } = *self;
         let mut command = AgreementCommand::decode(body).map_err(ServeError::invalid_input)?;
         let mut group = first_shard(directory)?;
         match &mut command {
             AgreementCommand::PutProduct(product) => {
-                self.authorise_preview(directory, CommandContent::DepositProduct(product), call).await?;
+                self.authorise(CommandContent::DepositProduct(product)).await?;
             }
             AgreementCommand::Lend(loans) => {
                 let decisions: Vec<_> = loans.iter().map(DecidedLoan::to_decision_operation).collect();
-                self.authorise_preview(directory, CommandContent::AgreementOperations(&decisions), call)
-                    .await?;
+                self.authorise(CommandContent::AgreementOperations(&decisions)).await?;
                 let events: Vec<_> = loans.iter().map(|loan| loan.order.clone()).collect();
-                self.authorise_loan_preview(directory, &events, call).await?;
+                self.authorise_loan_events(&events).await?;
                 if has_several_shards(directory) {
                     return Err(spans_shards_error("a credit decision"));
                 }
@@ -245,49 +351,58 @@ impl Gateway {
                 check_withdrawal_accounts(operations)?;
                 reject_security_messages(operations)?;
                 *operations =
-                    self.resolve_debtors_and_holders(directory, std::mem::take(operations), call).await?;
-                self.authorise_preview(directory, CommandContent::AgreementOperations(operations), call)
+                    gateway.resolve_debtors_and_holders(directory, std::mem::take(operations), call).await?;
+                self.authorise(CommandContent::AgreementOperations(operations)).await?;
+                gateway
+                    .check_first_date(directory, deposit_opening_dates(operations).collect(), call)
                     .await?;
-                self.check_first_date(directory, deposit_opening_dates(operations).collect(), call).await?;
                 if has_several_shards(directory) {
-                    group = self.shard_of_local_agreements(directory, operations, call).await?;
+                    group = self.shard_of_local_agreements(operations).await?;
                 }
             }
         }
-        Ok((group, Body::Agreements(command.encode())))
+        Ok((Route::Shard(group), Body::Agreements(command.encode())))
     }
 
     async fn shard_of_local_agreements(
         &self,
-        directory: &Directory,
         operations: &[AgreementOperation],
-        call: &CallContext,
     ) -> Result<GroupId, ServeError> {
         let shard_of = |operation: &AgreementOperation| {
-            shard_of_customer(directory, operation.account_id)
+            shard_of_customer(self.directory, operation.account_id)
                 .filter(|_| !may_need_other_shards(operation))
                 .ok_or_else(|| spans_shards_error(operation.act.operation().name()))
         };
-        let group = sole_shard(directory, operations.iter().map(shard_of).collect::<Result<Vec<_>, _>>()?)?;
-        if deposit_opening_dates(operations).next().is_some() {
-            self.require_business_date(group, call).await?;
+        let shards = operations.iter().map(shard_of).collect::<Result<Vec<_>, _>>()?;
+        let group = sole_shard(self.directory, shards)?;
+        let opens_deposit = deposit_opening_dates(operations).next().is_some();
+        if opens_deposit { self.require_business_date(group).await } else { Ok(group) }
+    }
+
+    /// Returns a shard if it has a business date. The write would otherwise first give it the cluster's.
+    async fn require_business_date(&self, group: GroupId) -> Result<GroupId, ServeError> {
+        let has_date =
+            !self.gateway.read_shard(group, &ShardQuery::BusinessDate, self.call).await?.is_empty();
+        if has_date { Ok(group) } else { Err(spans_shards_error("setting the first business date")) }
+    }
+
+    async fn authorise_on_shards(&self, kind: u16, parts: Vec<(GroupId, &[u8])>) -> Result<(), ServeError> {
+        self.note_approval(self.gateway.authorise_on_shards(kind, parts, self.call).await)
+    }
+
+    /// A command that needs approval is previewed as it would be executed after that.
+    fn note_approval(&self, decision: Result<(), ServeError>) -> Result<(), ServeError> {
+        let needs_approval = matches!(decision, Err(ServeError::NeedsApproval(_)));
+        self.needs_approval.fetch_or(needs_approval, Ordering::Relaxed);
+        if let Some(caller) = Caller::current().filter(|_| needs_approval) {
+            caller.lock_audit_details().rejection_reason.clear();
         }
-        Ok(group)
+        if needs_approval { Ok(()) } else { decision }
     }
 
-    /// Checks that a shard has a business date. The write would otherwise first give it the cluster's.
-    async fn require_business_date(&self, group: GroupId, call: &CallContext) -> Result<(), ServeError> {
-        let has_date = !self.read_shard(group, &ShardQuery::BusinessDate, call).await?.is_empty();
-        if has_date { Ok(()) } else { Err(spans_shards_error("setting the first business date")) }
-    }
-
-    /// Authorises a command like [`Self::authorise_command`], without reserving an allowance or storing a proposal.
-    async fn authorise_preview(
-        &self,
-        directory: &Directory,
-        content: CommandContent<'_>,
-        call: &CallContext,
-    ) -> Result<(), ServeError> {
+    /// Authorises a command like [`Gateway::authorise_command`], without reserving an allowance or storing a proposal.
+    async fn authorise(&self, content: CommandContent<'_>) -> Result<(), ServeError> {
+        let Self { gateway, directory, call, .. } = *self;
         let Some(caller) = Caller::current() else { return Ok(()) };
         caller
             .record_operation(content.access_operation(), || format!("preview only: {}", content.describe()));
@@ -297,38 +412,49 @@ impl Gateway {
         }
         let (mut facts, principal) =
             (GatewayAuthorisationFacts::from_directory(directory), caller.principal.as_ref());
-        let limited = principal.filter(|principal| {
-            access.permission_table().get(principal).is_some_and(EffectivePermissions::has_daily_limit)
-        });
+        let permissions = principal.and_then(|principal| access.permission_table().get(principal));
+        let limited = principal.filter(|_| permissions.is_some_and(EffectivePermissions::has_daily_limit));
         if let Some(principal) = principal {
-            Box::pin(self.look_up_bank_accounts(&content, principal, &mut facts, call)).await?;
+            Box::pin(gateway.look_up_bank_accounts(&content, principal, &mut facts, call)).await?;
         }
         if let Some(principal) = limited {
-            Box::pin(self.look_up_authorisation_facts(&content, &mut facts, call)).await?;
+            Box::pin(gateway.look_up_authorisation_facts(&content, &mut facts, call)).await?;
             let user = access.resolve_person_alias(principal);
-            facts.daily_totals = self.fetch_daily_limit_usage(first_shard(directory)?, user, call).await?;
+            facts.daily_totals = gateway.fetch_daily_limit_usage(first_shard(directory)?, user, call).await?;
         }
-        let mut decision = {
-            let authoriser = facts.authoriser_for(principal, ApprovalRole::Maker);
-            // A correction is previewed in order to propose it.
-            if let CommandContent::LoanEvents(events) = &content {
-                authoriser.check_loan_events(events)
-            } else {
-                content.authorise(&authoriser)
-            }
-        };
+        let mut decision = content.authorise(&facts.authoriser_for(principal, ApprovalRole::Maker));
         if let Some(principal) = limited.filter(|_| decision.is_err())
-            && Box::pin(self.was_already_applied(&content, &facts, principal, ApprovalRole::Maker, call))
+            && Box::pin(gateway.was_already_applied(&content, &facts, principal, ApprovalRole::Maker, call))
                 .await?
         {
             decision = Ok(());
         }
-        if content.access_operation() == Operation::CreateAccounts {
-            let exposure = Box::pin(self.check_customer_data_exposure(&content, call)).await?;
-            decision = decision.and(exposure.map_or(Ok(()), Err));
+        let operation = content.access_operation();
+        if let Some((principal, permissions)) = principal.zip(permissions)
+            && matches!(decision, Err(AccessDenial::NeedsApproval { .. }))
+            && let Some(subject) = gateway.find_out_of_scope_object(&content, permissions, call).await?
+        {
+            decision = Err(AccessDenial::OutOfScope { principal: principal.clone(), operation, subject });
+        }
+        if operation == Operation::CreateAccounts
+            && let Some(denial) = Box::pin(gateway.check_customer_data_exposure(&content, call)).await?
+        {
+            decision = Err(denial);
         }
         caller.record_authorisation(access.grants_version(), None);
-        enforce_access_decision(&caller, decision)
+        self.note_approval(enforce_access_decision(&caller, decision))
+    }
+}
+
+impl Gateway {
+    /// Returns what a command would do if it were executed now.
+    pub(super) async fn preview(&self, command: Body, call: &CallContext) -> Result<Preview, ServeError> {
+        command.check().map_err(ServeError::invalid_input)?;
+        let (directory, call) = (&self.directory(), &call.with_leader_only_reads());
+        let previewer = Previewer { gateway: self, directory, call, needs_approval: AtomicBool::new(false) };
+        let mut preview = Box::pin(previewer.run(command)).await?;
+        self.remove_unreadable_records(directory, &mut preview);
+        Ok(preview)
     }
 
     /// Removes the records that the caller's grants would hide in a lookup.

@@ -78,6 +78,13 @@ impl Gateway {
 }
 
 impl ReadingScope {
+    /// Returns whether the scope covers a customer with accounts in these currencies, or `None` if there are none. An
+    /// erasure must reach the loans and standing instructions of all of them.
+    pub(super) fn allows_customer(&self, ledgers: impl Iterator<Item = u32>) -> Option<bool> {
+        let allowed = ledgers.map(|ledger| self.allows_ledger(ledger));
+        if self.operation == Operation::EraseCustomer { allowed.min() } else { allowed.max() }
+    }
+
     fn permissions(&self) -> Option<&EffectivePermissions> {
         self.cluster_directory.access_control.permission_table().get(&self.principal)
     }

@@ -89,6 +89,9 @@ impl Gateway {
             Report::Loans(ids) if is_sharded => {
                 return self.fetch_documents_by_id(IdKind::Loan, ids, &Report::Loans, call).await;
             }
+            Report::LoanEvents(ids) if is_sharded => {
+                return self.fetch_documents_by_id(IdKind::Loan, ids, &Report::LoanEvents, call).await;
+            }
             Report::LoanQuote(request) if is_sharded => {
                 return self
                     .fetch_documents_by_id(IdKind::Loan, &[request.loan_id.get()], &|_| report.clone(), call)
@@ -123,12 +126,13 @@ impl Gateway {
                     .await?
             }
             // Every shard has all products.
-            Report::DepositProducts(()) => {
+            Report::DepositProducts(()) | Report::CoverPolicies(_) => {
                 self.query_reachable_shards(&report_to_shard_query(report), call).await?
             }
             Report::Deposits(_)
             | Report::Rules(_)
             | Report::Loans(_)
+            | Report::LoanEvents(_)
             | Report::LoanQuote(_)
             | Report::LoanPreview(_)
             | Report::TakingsLoans(_)

@@ -149,8 +149,8 @@ impl Gateway {
         loop {
             let query = wire::StandingInstructionQuery {
                 after: after.clone(),
-                of_day: false,
                 limit: REGISTRY_ENTRIES_PER_PAGE_MAX,
+                ..Default::default()
             };
             let list: wire::StandingInstructionList =
                 self.read_from_directory(PeerRequest::ListStandingInstructions(query), deadline).await?;

@@ -116,6 +116,7 @@ pub fn payment_file_operation(order: &BatchOperation) -> Operation {
         BatchOperation::Report { .. } | BatchOperation::Decide { .. } => Operation::ReportFile,
         // The program that begins a day also registers that day's standing instruction file.
         BatchOperation::Begin { .. } => Operation::EnterStanding,
-        BatchOperation::Instruct(_) | BatchOperation::Withdraw { .. } => Operation::Instruct,
+        BatchOperation::Instruct(_) => Operation::Instruct,
+        BatchOperation::Withdraw { .. } => Operation::CancelInstruction,
     }
 }

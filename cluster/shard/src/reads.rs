@@ -15,7 +15,6 @@ mod day_end;
 mod first_date;
 mod id_homes;
 mod past;
-mod preview;
 mod proofs;
 mod reports;
 mod search;
@@ -298,6 +297,11 @@ impl ShardReader<'_> {
         respond_with_json(
             self.read_state(move |shard| shard.books().facts_at(now).reservation_details(&ids)).await?,
         )
+    }
+
+    async fn preview_command(&self, request: String) -> Result<Bytes, ServeError> {
+        let now = self.proposer.now();
+        self.read_state(move |shard| shard.books().preview_command(&request, now)).await?
     }
 
     async fn preview_authorisation(&self, preview: wire::PackedLoanCommand) -> Result<Bytes, ServeError> {

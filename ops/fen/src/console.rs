@@ -82,8 +82,9 @@ async fn serve(
         )?;
     }
     let customers = Arc::new(CustomerStore::new(directory.join("customers"), 0));
-    let files = fen_workflows::files::PaymentFiles::new(&*ledger, directory.join("batches"));
-    crate::batch::store_staged_texts(&files.with_customers(Some(customers.clone())));
+    let files =
+        fen_workflows::files::PaymentFiles::new(&*ledger, directory.join("batches"), Some(customers.clone()));
+    crate::batch::store_staged_texts(&files);
     let host = EmbeddedHost::new(ledger)
         .with_files_directory(directory.join("batches"))
         .with_customer_file(customers);

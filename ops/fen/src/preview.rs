@@ -63,8 +63,13 @@ fn describe(preview: &Preview) -> String {
         .number(text!("cli-common-reserved"), |account| {
             format_money(account.ledger.get(), account.debits_pending.get())
         });
-    let parts =
-        [translate_line!("cli-preview-nothing-changed"), postings.render_or(""), accounts.render_or("")];
+    let approval =
+        if preview.needs_approval { translate_line!("cli-preview-needs-approval") } else { String::new() };
+    let parts = [
+        translate_line!("cli-preview-nothing-changed") + &approval,
+        postings.render_or(""),
+        accounts.render_or(""),
+    ];
     parts.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join("\n")
 }
 

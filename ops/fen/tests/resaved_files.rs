@@ -188,7 +188,7 @@ fn execute_file(ledger: &Ledger, file: &[u8], rules: &PaymentFileRules) -> Resul
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("file");
     fs::write(&path, file).unwrap();
-    let bank = PaymentFiles::new(ledger, directory.path().join("files"));
+    let bank = PaymentFiles::new(ledger, directory.path().join("files"), None);
     // Use a different name for each content, because payment ids are derived from it.
     let name = format!("M-{}", file.len());
     let check = bank.dry_run(&path, rules, Some(&name)).map_err(|error| error.to_string())?;

@@ -137,9 +137,9 @@ fn run_write_examples(api: &Api<'_>) {
 fn run_reads(api: &Api<'_>) {
     let reads = [
         ("1", "lookupAccount getAccountTransfers getAccountBalances getAccountStatement getAccountLoans"),
-        ("1", "getAccountReceivables lookupDeposit lookupRule lookupProduct"),
+        ("1", "getAccountReceivables lookupDeposit lookupRule lookupProduct lookupCoverPolicy"),
         ("50", "lookupTransfer"),
-        ("100", "lookupLoan getLoanStatement"),
+        ("100", "lookupLoan lookupLoanHistory getLoanStatement"),
         ("17", "lookupLoan getReminderDocument"),
         ("400", "lookupTakingsLoan lookupLoanSecurity"),
         ("1", "getAccountTakingsLoans getAccountSecurity"),
@@ -235,7 +235,7 @@ fn run_payment_files(api: &Api<'_>) {
     api.get("releaser", "resumePaymentFile", id);
     assert_eq!(api.get("teller", "lookupPaymentFile", id)["accepted_sum"], "500");
     assert!(api.get("teller", "getPaymentFileReport", id).to_string().contains("P5.00"));
-    assert_eq!(api.error_code("lender-1", "getPaymentFileReport", id, &Value::Null), "permission_denied");
+    assert_eq!(api.error_code("accountant-1", "getPaymentFileReport", id, &Value::Null), "permission_denied");
 
     let second = api.ok("submitter", "submitPaymentFile", "?message_id=B", &file("7.00"));
     assert_eq!(

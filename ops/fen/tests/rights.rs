@@ -19,7 +19,7 @@ mod wording;
 
 use crate::bank::{Bank, CNY, USD};
 
-use calls::{pending_file, send_dedicated_rpc};
+use calls::{future_instruction, pending_file, send_dedicated_rpc};
 use fen_access::access::Scope;
 use fen_access::{Operation, Role};
 use fen_api::{ClientError, CodedError, ErrorCause, with_error_code};
@@ -175,7 +175,7 @@ fn assert_json_cause_matches(outcome: ObservedOutcome, response: &str) {
 }
 
 impl Bank {
-    /// Registers one file awaiting approval in each currency.
+    /// Registers one file awaiting approval, one standing instruction and one hold in each currency.
     async fn register_files(&self) {
         for ledger in [CNY, USD] {
             let subject = RequestTargets { ledger, first_unused_id: 0, amount: 0 };
@@ -186,6 +186,11 @@ impl Bank {
                 .submit_payment_file_command(&BatchOperation::Enter(file))
                 .await
                 .unwrap();
+            assert_eq!(reply.outcome.status, BatchStatus::Created);
+            let hold = serde_json::json!({"op": "hold", "account_id": subject.account(1), "reference": requests::PLACED_HOLD, "amount": 1});
+            assert!(self.exec("root", &format!("{hold}\n")).contains("created"));
+            let instruct = BatchOperation::Instruct(Box::new(future_instruction(subject)));
+            let reply = self.client_for_user("root").submit_payment_file_command(&instruct).await.unwrap();
             assert_eq!(reply.outcome.status, BatchStatus::Created);
         }
     }
@@ -304,6 +309,9 @@ impl ScopedRoleGrant {
         if operation == Operation::BackUp {
             // A backup copies the entire ledger.
             return self.scope() == Scope::default();
+        }
+        if cells(operation).1 == "o" {
+            return self.role == Role::Operator || (self.ledger.is_none() && self.product.is_none());
         }
         if operation == Operation::WithdrawConsent {
             // A consent applies to all currencies.

@@ -209,7 +209,7 @@ queries! {
     /// The details that loan events leave for the ledger to determine. Returns JSON with an `LoanEventDetails`
     /// for each.
     Quick Details(orders: wire::PackedLoanCommand);
-    /// What a command would do. The request and the response are those of [`fen_api::preview`].
+    /// What a command would do. See `shard/books/preview.rs`.
     Quick Preview(request: String);
     /// The amounts held by open reservations. Returns JSON with an optional `ReservationDetails` for each.
     Quick Reservations(ids: wire::Ids);

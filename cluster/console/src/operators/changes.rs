@@ -6,7 +6,6 @@ use crate::i18n::fill;
 use crate::posted::{PostedForm, redirect_with_flash};
 use axum::extract::Path;
 use axum::response::Response;
-use fen_api::cluster_status::group_display_name;
 use fen_api::{Client, wire};
 
 pub(super) async fn submit(Path(action): Path<String>, form: PostedForm) -> Result<Response, Error> {
@@ -17,7 +16,7 @@ pub(super) async fn submit(Path(action): Path<String>, form: PostedForm) -> Resu
         "transfer" => {
             let (group, to): (u32, u64) = (form.count("group")?, form.count("to")?);
             client.transfer_leader(group, to).await?;
-            fill!(messages.transferred, node = to, group = group_display_name(group))
+            fill!(messages.transferred, node = to, group = super::nodes::group_name(group))
         }
         "move" => {
             let group: u32 = form.count("group")?;
@@ -62,7 +61,7 @@ async fn drain_node(form: &PostedForm, client: &Client) -> Result<String, Error>
     let status = reports.iter().find(|(id, _)| *id == node).and_then(|(_, report)| report.status.as_ref());
     let status = status.ok_or_else(|| Error::not_found(fill!(messages.no_such_node, node)))?;
     let groups: Vec<String> =
-        client.drain_leadership(status).await?.into_iter().map(group_display_name).collect();
+        client.drain_leadership(status).await?.into_iter().map(super::nodes::group_name).collect();
     let groups = if groups.is_empty() { messages.nothing.to_owned() } else { groups.join(", ") };
     Ok(fill!(messages.drained, node, groups))
 }

@@ -4,6 +4,7 @@ use crate::components::render_tabs;
 use crate::error::Error;
 use crate::i18n::Operators;
 use crate::layout;
+use crate::logged;
 use crate::session::Session;
 use crate::table::{Cell, render_table};
 use fen_access::audit::format_timestamp;
@@ -51,7 +52,14 @@ pub(super) async fn events_page(session: Session) -> Result<Html, Error> {
         [
             Cell::text(messages.when, at.get(..19).unwrap_or(&at).replace('T', " ")),
             Cell::text(messages.kind, name(messages, event.kind())),
-            Cell::text(messages.description, &event.text),
+            Cell::text(
+                messages.description,
+                if event.kind() == EventKind::Refusal {
+                    layout::render_untranslated(&event.text)
+                } else {
+                    logged::render(&event.text)
+                },
+            ),
             Cell::text(
                 messages.observed_by,
                 observers.iter().map(u64::to_string).collect::<Vec<_>>().join(", "),

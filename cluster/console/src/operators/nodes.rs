@@ -7,7 +7,7 @@ use crate::layout::{self, render_post_form, render_required_field, render_select
 use crate::session::Session;
 use crate::table::{Cell, render_table};
 use fen_access::role::Permission;
-use fen_api::cluster_status::{ClusterStatus, group_display_name};
+use fen_api::cluster_status::ClusterStatus;
 use fen_api::node_reports::ClusterReport;
 use fen_api::wire;
 use fen_terms::shown::count;
@@ -22,7 +22,7 @@ pub(super) async fn nodes_page(session: Session) -> Html {
                 @if !cluster_report.standing.plan.is_empty() {
                     (render_warning(html! {
                         (messages.in_progress) ":"
-                        ul { @for step in &cluster_report.standing.plan { li { (step) } } }
+                        ul { @for step in &cluster_report.standing.plan { li { (crate::logged::render(step)) } } }
                     }))
                 }
                 (render_nodes_table(messages, &cluster_report.standing))
@@ -37,6 +37,12 @@ pub(super) async fn nodes_page(session: Session) -> Html {
     layout::render_page(&session, messages.nodes, &body)
 }
 
+/// Returns the name of a Raft group.
+pub(super) fn group_name(group: u32) -> String {
+    let messages = &crate::i18n::MessageCatalog::current().operator_pages;
+    if group == 0 { messages.directory.to_owned() } else { crate::i18n::fill!(messages.shard_number, group) }
+}
+
 fn render_nodes_table(messages: &Operators, cluster_status: &ClusterStatus) -> Html {
     let rows = cluster_status.reply.nodes.iter().map(|node| {
         let health = cluster_status.healths.iter().find(|health| health.node == node.id);
@@ -44,7 +50,7 @@ fn render_nodes_table(messages: &Operators, cluster_status: &ClusterStatus) -> H
         let release =
             cluster_status.releases.iter().find(|info| info.node == node.id && info.fault.is_empty());
         let leads = cluster_status.groups.iter().filter(|group| group.leader == node.id);
-        let leads: Vec<String> = leads.map(|group| group_display_name(group.group)).collect();
+        let leads: Vec<String> = leads.map(|group| group_name(group.group)).collect();
         let or_dash = |value: Option<String>| html! { (value.unwrap_or_else(|| "–".to_owned())) };
         [
             Cell::text(messages.node, node.id),
@@ -88,7 +94,7 @@ fn render_shards_table(messages: &Operators, cluster_status: &ClusterStatus) -> 
     let rows = cluster_status.groups.iter().map(|group| {
         let max_lag = group.lags.iter().filter(|lag| lag.entries > 0).max_by_key(|lag| lag.entries);
         [
-Cell::text(messages.shard, group_display_name(group.group)),
+Cell::text(messages.shard, group_name(group.group)),
 Cell::text(messages.leader, html! {
                 @if !cluster_status.can_commit(group) && !cluster_status.is_being_created(group) { span.bad-word { (messages.stopped) } }
                 @else if group.leader == 0 { (messages.no_leader) }
@@ -124,7 +130,7 @@ fn render_operator_actions(session: &Session, messages: &Operators, cluster_stat
         let form = render_post_form(session, address, fields);
         layout::render_action(title, &html! { @if !help.is_empty() { p.quiet { (help) } } (form) })
     };
-    let group = |group: &wire::RaftGroupStatus| (group.group.to_string(), group_display_name(group.group));
+    let group = |group: &wire::RaftGroupStatus| (group.group.to_string(), group_name(group.group));
     let node = |node: &wire::Node| (node.id.to_string(), format!("{} {}", messages.node, node.id));
     let nodes: Vec<_> = cluster_status.reply.nodes.iter().map(node).collect();
     let groups: Vec<_> = cluster_status.groups.iter().map(group).collect();

@@ -3,14 +3,15 @@
 use super::capacity::DiskGrowth;
 use super::hour;
 use crate::error::Error;
-use crate::i18n::Operators;
+use crate::i18n::{MessageCatalog, Operators};
 use crate::layout::{self, render_error, render_key_metrics, render_success, render_warning};
+use crate::logged;
 use crate::session::Session;
-use crate::table::{Cell, render_table};
 use fen_access::audit::format_timestamp;
 use fen_access::role::Permission;
 use fen_api::cluster_status::ClusterStatus;
 use fen_api::node_reports::{ClusterReport, NodeReport};
+use fen_api::problems::Diagnosis;
 use fen_terms::shown::count;
 use maud::{Html, html};
 
@@ -28,18 +29,20 @@ pub(super) async fn readiness_page(session: Session) -> Result<Html, Error> {
     let findings = Box::pin(report.standing.production_findings(client)).await;
     let verdict =
         if findings.is_empty() { render_success(messages.ready) } else { render_warning(messages.not_ready) };
-    let rows = findings.iter().map(|found| {
-        [
-            Cell::text(messages.description, &found.problem.what),
-            Cell::text(messages.remedy, found.problem.help),
-        ]
-    });
     let body = html! {
         (verdict)
         (render_key_metrics(&[(messages.backup, render_restorable_time(messages, &report.standing))]))
-        @if !findings.is_empty() { (render_table(rows)) }
+        @for finding in &findings { (render_warning(render_problem(finding))) }
     };
     Ok(layout::render_page(&session, messages.readiness, &body))
+}
+
+/// Renders a problem with its remedy. In another language than English, those are the detail of its code's translation.
+fn render_problem(Diagnosis { code, problem }: &Diagnosis) -> Html {
+    let Some(text) = MessageCatalog::current().language.message_for_code("problem", code) else {
+        return html! { p { strong { (problem.what) } } p { (problem.help) } };
+    };
+    html! { p { strong { (text) } } (layout::render_detail(&format!("{}; {}", problem.what, problem.help))) }
 }
 
 fn render_restorable_time(messages: &Operators, cluster_status: &ClusterStatus) -> Html {
@@ -110,16 +113,14 @@ fn render_alerts(
             (render_warning(messages.disk_is_filling))
         } @else {
             h2 { (messages.needs_attention) }
-            @for problem in problems.iter().map(|diagnosis| &diagnosis.problem) {
-                (render_error(html! { p { strong { (problem.what) } } p { (problem.help) } }))
-            }
+            @for problem in &problems { (render_error(render_problem(problem))) }
         }
         @if !cluster_status.plan.is_empty() {
-            (render_warning(html! { (messages.in_progress) ":" ul { @for step in &cluster_status.plan { li { (step) } } } }))
+            (render_warning(html! { (messages.in_progress) ":" ul { @for step in &cluster_status.plan { li { (logged::render(step)) } } } }))
         }
         @if let Some(versions) = cluster_status.version_notice() {
             div.message.careful {
-                p { (versions) }
+                p { (logged::render(&versions)) }
                 @if session.has_permission(Permission::OperateCluster) {
                     (layout::render_post_form(session, "/console/nodes/upgrade", &html! { button { (messages.upgrade) } }))
                 }

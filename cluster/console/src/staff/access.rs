@@ -83,9 +83,9 @@ pub(crate) fn proposal_reason_form(session: &Session, proposal: u64) -> Html {
 fn render_proposal_effects(messages: &Staff, effects: &[ProposalEffect]) -> Html {
     let row = |effect: &ProposalEffect| {
         [
-            Cell::text(messages.what, show::message_with_customer_names(&effect.subject)),
-            Cell::number(messages.before, &effect.value_before),
-            Cell::number(messages.after, &effect.value_after),
+            Cell::text(messages.what, show::render_logged_text(&effect.subject)),
+            Cell::number(messages.before, show::render_logged_text(&effect.value_before)),
+            Cell::number(messages.after, show::render_logged_text(&effect.value_after)),
         ]
     };
     render_table(effects.iter().map(row))
@@ -197,7 +197,7 @@ pub(super) async fn audit_page(session: Session) -> PageResult {
         @if !unresponsive.is_empty() {
             (render_warning(html! {
                 (messages.audit_unresponsive)
-                ul { @for (node, reason) in &unresponsive { li { (session.messages().operator_pages.node) " " (node) ": " (reason) } } }
+                ul { @for (node, reason) in &unresponsive { li { (session.messages().operator_pages.node) " " (node) ": " (layout::render_untranslated(reason)) } } }
             }))
         }
         (audit_table(messages, &lines))
@@ -221,16 +221,18 @@ fn audit_table(messages: &Staff, lines: &[AuditEntry]) -> Html {
             }
             (false, _) => render_badge(StatusColour::Warning, messages.audit_unknown),
         };
-        let reason = Some(&entry.rejection_reason)
-            .filter(|status| is_answered && !status.is_empty())
-            .map(|status| status_message(status));
+        let reason = match entry.rejection_reason.as_str() {
+            "" => html! {},
+            status if is_answered => html! { (status_message(status)) },
+            denial => layout::render_untranslated(denial),
+        };
         [
             Cell::date(messages.when, at),
             Cell::text(messages.user, &entry.principal),
             Cell::text(messages.operation, show::localized_ledger_term(&entry.operation)),
-            Cell::text(messages.about, show::message_with_customer_names(&entry.subject)),
+            Cell::text(messages.about, show::render_logged_text(&entry.subject)),
             Cell::text(messages.outcome, outcome),
-            Cell::text(messages.audit_reason, reason.as_ref().unwrap_or(&entry.rejection_reason)),
+            Cell::text(messages.audit_reason, reason),
             Cell::text(messages.node, entry.node),
         ]
     };

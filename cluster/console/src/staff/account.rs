@@ -4,7 +4,7 @@ use super::agreements::{self, AccountAgreements, AccountContext};
 use super::forms::{FormInput, PageResult};
 use super::payment_forms::render_payment_form;
 use super::show::{self, format_timestamp, parse_path_id};
-use super::{cash, deposit_products, proposals, standing};
+use super::{cash, deposit_products, proposals, review, standing};
 use crate::charts::{self, Chart, Series};
 use crate::components::{StatusColour, render_badge, render_toolbar};
 use crate::error::Error;
@@ -14,7 +14,6 @@ use crate::session::Session;
 use crate::table::{Cell, render_cursor_links, render_table};
 use axum::extract::Path;
 use fen_access::role::Permission;
-use fen_book::clearing::is_clearing;
 use fen_book::{
     Account, AccountFlags, AccountId, AccountWithReservations, Balances, Transfer, TransferFlags, TransferId,
 };
@@ -23,14 +22,15 @@ use fen_ledger::{BusinessDate, Direction, Statement, StatementLine, StatementQue
 use fen_terms::shown::{currency, money, unsigned_money};
 use fen_workflows::calendar::booking_period;
 use fen_workflows::customer;
-use fen_workflows::formatting::{format_balance, format_id};
+use fen_workflows::formatting::{format_balance, format_id, format_reference};
+use fen_workflows::state::name_remote_payees;
 use maud::{Html, html};
 use std::time::{Duration, Instant};
 
 /// The number of statement lines per page.
 const STATEMENT_LINES_PER_PAGE: u32 = 50;
 
-/// The number of recent entries from which the chart is drawn.
+/// The number of recent entries from which the chart is drawn, and which are searched.
 const BALANCE_CHART_ENTRIES_MAX: u32 = 2_000;
 
 /// The number of entries whose requester is looked up per query, and the latency up to which such a query
@@ -94,7 +94,8 @@ async fn load_account_view(session: &Session, account: AccountId) -> Result<Opti
         session.query_ledger(move |connection| AccountAgreements::load(connection, account)),
         session.query_ledger(move |connection| Ok(connection.day_end_status()?.business_date)),
     )?;
-    let Some((mut account_position, (mut statement, next_page_cursor))) = account_state.zip(statement_page)
+    let Some((mut account_position, (mut statement, mut next_page_cursor))) =
+        account_state.zip(statement_page)
     else {
         return Ok(None);
     };
@@ -103,16 +104,19 @@ async fn load_account_view(session: &Session, account: AccountId) -> Result<Opti
     let reservations =
         load_reservations(session, account_position.pendings.iter().map(|pending| pending.id).collect())
             .await?;
-    // The payer's shard has a reservation for another shard's customer against a clearing account.
-    let is_masked = |line: &&mut StatementLine| is_clearing(line.transfer.credit_account_id);
-    let masked: Vec<&mut Transfer> =
-        statement.lines.iter_mut().filter(is_masked).map(|line| &mut line.transfer).collect();
-    let ids = masked.iter().map(|sent| if sent.pending_id.is_zero() { sent.id } else { sent.pending_id });
-    for (found, sent) in load_reservations(session, ids.collect()).await?.into_iter().zip(masked) {
-        let found = found.filter(|found| found.debit_account_id == account);
-        sent.credit_account_id = found.map_or(sent.credit_account_id, |found| found.credit_account_id);
-    }
     let latest_entries = latest_entries.map_or_default(|(statement, _)| statement.lines);
+    if let Some(text) = session.optional_parameter("text") {
+        statement.lines = find_entries(session, account, &latest_entries, &text).await?;
+        (statement.opening, next_page_cursor) = (None, None);
+    }
+    let mut lines = statement.lines.clone();
+    let named = session.query_ledger(move |connection| {
+        name_remote_payees(connection, &mut lines);
+        Ok(lines)
+    });
+    if let Ok(named) = tokio::time::timeout(RESERVATION_LOOKUP_TIMEOUT, named).await {
+        statement.lines = named?;
+    }
     Ok(Some(AccountView {
         account_position,
         statement,
@@ -122,6 +126,24 @@ async fn load_account_view(session: &Session, account: AccountId) -> Result<Opti
         agreements,
         business_date,
     }))
+}
+
+/// Returns the entries whose description, reference or id contains every word of a text. Descriptions are encrypted by
+/// customer, so no index has them, and only an account's entries can be searched at a bounded cost.
+async fn find_entries(
+    session: &Session,
+    account: AccountId,
+    entries: &[StatementLine],
+    text: &str,
+) -> Result<Vec<StatementLine>, Error> {
+    let purposes = super::files::counterparties_and_purposes(session, entries, account).await?;
+    let words = text.to_lowercase();
+    let matching = entries.iter().zip(purposes).filter(|(StatementLine { transfer, .. }, purpose)| {
+        let [reference, id] = [format_reference(transfer.user_data_128), format_id(transfer.id.get())];
+        let all = format!("{} {reference} {id}", purpose.as_deref().unwrap_or_default()).to_lowercase();
+        words.split_whitespace().all(|word| all.contains(word))
+    });
+    Ok(matching.map(|(line, _)| *line).collect())
 }
 
 /// Looks up who opened an account and who requested its entries, newest first, for as long as the lookups are
@@ -163,7 +185,7 @@ pub(super) async fn account_page(session: Session, Path(account_param): Path<Str
     let (callers, refresh) = (lookup.value(), lookup.refresh());
     let (entries, waiting, instructions) = tokio::join!(
         render_statement(&session, &view, &cash, callers),
-        proposals::render_waiting_payments(&session, account),
+        proposals::render_waiting(&session, |command| review::named_accounts(command).contains(&account)),
         standing::render_instructions(&session, account)
     );
     let entries = entries?;
@@ -204,7 +226,10 @@ pub(super) async fn account_page(session: Session, Path(account_param): Path<Str
     (instructions)
     (agreements::render(&session, &context))
     h2 { (strings.statement) }
-    (show::render_period_form(&session, None))
+    (show::render_period_form(&session, None, &layout::render_optional_field(strings.entry_search, "text", "search", session.parameter("text"))))
+    @if !session.parameter("text").is_empty() && view.latest_entries.len() >= BALANCE_CHART_ENTRIES_MAX as usize {
+        (layout::render_warning(fill!(strings.entry_search_cut, count = BALANCE_CHART_ENTRIES_MAX)))
+    }
     @for error in &view.statement.faults { (render_error(error)) }
     div #entries data-live=[refresh] { (entries) }
     (render_cursor_links(&session, view.next_page_cursor.as_deref()))
@@ -387,13 +412,13 @@ Cell::text(strings.booked, html! {
                     br; span.quiet { (strings.value) " " (show::render_date_cell(show::format_business_date(line.value_on))) }
                 }
             }),
-Cell::text(strings.what, html! { (cash::describe_transfer(transfer, cash)) @if let Some(reason) = reason { br; span.quiet { (reason) } } }),
+Cell::text(strings.what, html! { (show::describe_transfer(transfer, cash)) @if let Some(reason) = reason { br; span.quiet { (reason) } } }),
 Cell::text(strings.payment, show::transfer_link(transfer)),
 Cell::text(strings.counterparty, cash::render_counterparty(counterparty, cash)),
 Cell::amount(strings.debit, debit),
 Cell::amount(strings.credit, credit),
 Cell::number(strings.balance, money(ledger, signed_balance(is_asset, &line.balances))),
-Cell::number(strings.requested_by, requesters(index).map_or("…", |name| show::requester_name(name.as_deref()))),
+Cell::number(strings.requested_by, requesters(index).map_or("…".to_owned(), |name| show::requester_name(name.as_deref()))),
 ]
     });
     let opening = statement.opening.map(|balances| money(ledger, signed_balance(is_asset, &balances)));

@@ -4,7 +4,7 @@ use super::forms::{
     Done, FormFieldKind, FormInput, PageResult, rejected_page, require_account, run_setting_form,
 };
 use super::show::{self, parse_path_id};
-use super::{cash, deposit_products, details, fields};
+use super::{cash, deposit_products, details, picker};
 use crate::error::Error;
 use crate::i18n::{MessageCatalog, Staff, fill};
 use crate::layout::{self, render_key_metrics};
@@ -320,17 +320,21 @@ fn render_holds(session: &Session, context: &AccountContext<'_>, holds: &[HoldRe
     html! { h2 { (strings.holds) } (render_table(holds.iter().map(row))) }
 }
 
-fn parse_spending_rule(form: &PostedForm, ledger: u32) -> Result<SpendingRule, Error> {
+fn parse_spending_rule(
+    books: &dyn Connection,
+    form: &PostedForm,
+    ledger: u32,
+) -> Result<SpendingRule, Error> {
     Ok(SpendingRule {
         payments_max: form.optional("payments_max", PostedForm::count)?,
-        payees: form.list("payees", fields::parse_id, AccountId::new)?,
+        payees: picker::pick_accounts(books, form, "payees", ledger)?,
         payee_codes: form.list("payee_codes", crate::posted::parse_count, Code::new)?,
         payment_max: form.optional_amount("payment_max", ledger)?,
         day_max: form.optional_amount("day_max", ledger)?,
         total_max: form.optional_amount("total_max", ledger)?,
         from: form.optional("from", PostedForm::date)?,
         until: form.optional("until", PostedForm::date)?,
-        rest_to: form.optional("rest_to", PostedForm::object_id)?.map(AccountId::new),
+        rest_to: picker::pick_optional(books, form, "rest_to", ledger)?,
     })
 }
 
@@ -396,7 +400,7 @@ fn submit(
         AgreementForm::CloseDeposit => change(AgreementAction::CloseDeposit)?,
         AgreementForm::EndSpendingRule => change(AgreementAction::EndRule)?,
         AgreementForm::SetSpendingRule => {
-            change(AgreementAction::SetRule(Box::new(parse_spending_rule(form, ledger)?)))?
+            change(AgreementAction::SetRule(Box::new(parse_spending_rule(books, form, ledger)?)))?
         }
         AgreementForm::PlaceHold => change(AgreementAction::Hold {
             reference: form

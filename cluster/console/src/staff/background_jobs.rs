@@ -114,7 +114,7 @@ impl BackgroundJobs {
         }
         tokio::task::spawn_blocking(move || {
             let result = run_at_low_priority(|| {
-                PaymentFiles::new(&*connection, directory).with_customers(customers).execute_due_items(&entry)
+                PaymentFiles::new(&*connection, directory, customers).execute_due_items(&entry)
             });
             sums.invalidate_for_user(&user);
             let mut files = lock_ignoring_poison(&jobs.0.payment_file_jobs);
@@ -156,7 +156,7 @@ impl BackgroundJobs {
             };
             // Day-end includes the payment files that are due on these days.
             let closed = run_at_low_priority(|| {
-                let bank = PaymentFiles::new(&*connection, directory).with_customers(customers);
+                let bank = PaymentFiles::new(&*connection, directory, customers);
                 day_end::close_days_through(
                     &*connection,
                     &bank,

@@ -12,13 +12,12 @@ use crate::sum_cache::FreshnessPolicy;
 use crate::table::{Cell, render_cut_notice, render_table};
 use fen_access::role::Permission;
 use fen_book::clearing::is_clearing;
-use fen_book::{Account, AccountFlags, AccountId, Code, LedgerCode, Transfer};
+use fen_book::{Account, AccountFlags, AccountId, Code, LedgerCode};
 use fen_connection::{Connection, ConnectionError};
 use fen_ledger::{AccountSearch, Direction, Period};
 use fen_terms::shown::currency;
 use fen_workflows::formatting::format_id;
 use fen_workflows::order::open_account;
-use fen_workflows::state::cash_movement;
 use maud::{Html, html};
 use std::time::Duration;
 
@@ -26,6 +25,9 @@ use std::time::Duration;
 const INTERNAL_ACCOUNT_CHOICES_MAX: u32 = 200;
 
 const BANK_ACCOUNTS_PATH: &str = "/console/bank-accounts";
+
+/// The name of the list in the cache. Finding these accounts takes a scan of all.
+const CACHE_NAME: &str = "the bank's own accounts";
 
 /// How long the list is cached.
 const CACHE_TTL: Duration = Duration::from_mins(5);
@@ -56,7 +58,7 @@ pub(super) async fn cached_internal_accounts(
     session: &Session,
     freshness: FreshnessPolicy,
 ) -> (Vec<Account>, bool) {
-    let found = session.cached_aggregate("the bank's own accounts", freshness, internal_accounts).await;
+    let found = session.cached_aggregate(CACHE_NAME, freshness, internal_accounts).await;
     let Ok(found) = found else { return (Vec::new(), false) };
     (found.value_with_age.map_or_default(|(accounts, _)| accounts.to_vec()), found.is_refreshing)
 }
@@ -77,15 +79,10 @@ pub(super) fn render_counterparty(party: AccountId, own: &[Account]) -> Html {
         .map_or_else(|| show::render_counterparty(party), show::account_with_title)
 }
 
-/// Describes a transfer. A payment from or to the cash among the bank's `own` accounts is a deposit or a withdrawal.
-pub(super) fn describe_transfer(transfer: &Transfer, own: &[Account]) -> Html {
-    let name = cash_movement(transfer, own).map(show::localized_ledger_term);
-    name.map_or_else(|| show::describe_transfer(transfer), |name| html! { (name) })
-}
-
 pub(super) async fn bank_accounts_page(session: Session) -> PageResult {
     let (strings, staff) = (&session.messages().customer_pages, &session.messages().staff_pages);
-    let accounts = session.query_ledger(internal_accounts).await?;
+    let found =
+        session.cached_aggregate(CACHE_NAME, FreshnessPolicy::UntilChanged, internal_accounts).await?;
     let row = |account: &Account| {
         [
             Cell::text(staff.account, show::account_link(account.id)),
@@ -93,16 +90,19 @@ pub(super) async fn bank_accounts_page(session: Session) -> PageResult {
             Cell::text(staff.currency, currency(account.ledger.get())),
         ]
     };
-    let is_used = |name: &String| accounts.iter().any(|account| show::name(account.id.get()) == *name);
-    let unused = (1..=accounts.len() + 1).map(|number| format!("bank/{number}")).find(|name| !is_used(name));
-    let body = html! {
-        (render_table(accounts.iter().map(row)))
-        (render_cut_notice(accounts.len() >= INTERNAL_ACCOUNT_CHOICES_MAX as usize))
-        @if session.has_permission(Permission::OpenAccounts) {
-            h2 { (staff.open_account) }
-            (render_opening_form(&session, &unused.unwrap_or_default(), FormInput::default()))
+    let body = show::render_cached_aggregate("accounts", &found, |accounts| {
+        let is_used = |name: &String| accounts.iter().any(|account| show::name(account.id.get()) == *name);
+        let unused =
+            (1..=accounts.len() + 1).map(|number| format!("bank/{number}")).find(|name| !is_used(name));
+        html! {
+            (render_table(accounts.iter().map(row)))
+            (render_cut_notice(accounts.len() >= INTERNAL_ACCOUNT_CHOICES_MAX as usize))
+            @if session.has_permission(Permission::OpenAccounts) {
+                h2 { (staff.open_account) }
+                (render_opening_form(&session, &unused.unwrap_or_default(), FormInput::default()))
+            }
         }
-    };
+    });
     Ok(layout::page(&session, strings.bank_accounts, &body))
 }
 

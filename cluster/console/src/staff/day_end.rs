@@ -24,8 +24,8 @@ use maud::{Html, html};
 pub(super) async fn day_end_page(session: Session, Extension(jobs): Extension<BackgroundJobs>) -> PageResult {
     let strings = &session.messages().staff_pages;
     // Users who close days can see which files are due, but no other details of them.
-    let may_see_files = session.has_permission(Permission::ReadPaymentFiles)
-        || session.has_permission(Permission::OperateCluster);
+    let may_see_files =
+        session.has_permission(Permission::ReadPaymentFiles) || session.has_permission(Permission::CloseDays);
     // Read this before querying the ledger, so that days reported as closed are also closed in the displayed
     // values.
     let closing = jobs.day_end_job();
@@ -44,7 +44,7 @@ pub(super) async fn day_end_page(session: Session, Extension(jobs): Extension<Ba
         }
         @if !is_running {
             (render_day_end_preview(&session, today, &files))
-            @if session.has_permission(Permission::OperateCluster) { (render_day_end_form(&session, today, FormInput::default())) }
+            @if session.has_permission(Permission::CloseDays) { (render_day_end_form(&session, today, FormInput::default())) }
             @if session.has_permission(Permission::ApprovePaymentFiles) && today.is_some() {
                 (layout::render_post_form(&session, "/console/day-end/due", &html! { button.plain { (strings.execute_due) } }))
             }
@@ -166,7 +166,7 @@ pub(super) async fn execute_due(posted: PostedForm) -> PageResult {
     let books = sequential_connection(session.cluster_client.as_ref(), &session.ledger_connection);
     let executed = files::with_payment_files(session, directory.clone(), move |_| {
         let (files, mut progress) =
-            (PaymentFiles::new(&*books, directory).with_customers(customers), DayEndProgress::default());
+            (PaymentFiles::new(&*books, directory, customers), DayEndProgress::default());
         execute_due_payment_files(&files, &rules, &mut progress).map(|_next_due_on| progress)
     });
     Ok(layout::page(session, strings.execute_due, &render_files(strings, &executed.await?)))

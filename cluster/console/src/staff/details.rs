@@ -194,7 +194,7 @@ pub(super) fn truncate_erased_documents(
         .map_err(|error| ConnectionError::Unreachable(error.to_string()))
 }
 
-/// Erases a customer from payment files and standing instructions, and returns the places where that failed. This precedes
+/// Erases a customer from payment files and standing instructions. This precedes
 /// the erasure of the record, so it does nothing for a user to whom that will be denied.
 pub(super) fn erase_payment_texts(
     permissions: Permissions,
@@ -234,20 +234,11 @@ pub(super) async fn erase_customer(Path(customer_param): Path<String>, posted: P
     }
     let facts = html! { p.request { b { (strings.erase) } " · " (show::customer_link(number)) } };
     review::confirm(&posted, &back, &facts, || review::render_warning(strings.erase_help))?;
-    let (books, files) = (session.ledger_connection.clone(), directory.clone().unwrap_or_default());
-    let (permissions, customers) = (session.permissions, session.customer_file.clone());
-    let left = session.query_customer_file(move |_| {
-        let erased = erase_payment_texts(
-            permissions,
-            &PaymentFiles::new(&*books, files).with_customers(customers),
-            number,
-        );
-        erased.map_err(|error| ConnectionError::Unreachable(error.to_string()))
-    });
-    let is_incomplete = left.await?.is_some_and(|left| !left.unerased_nodes.is_empty());
+    let permissions = session.permissions;
+    let erase_texts = move |files: PaymentFiles<'_>| erase_payment_texts(permissions, &files, number);
+    super::files::with_payment_files(session, directory.clone().unwrap_or_default(), erase_texts).await?;
     customer_changes::submit(&posted, CustomerRequest::Erase(number)).await?;
     session.query_customer_file(move |file| truncate_erased_documents(directory.as_deref(), file)).await?;
     posted.mark_processed();
-    let template = if is_incomplete { strings.erased_in_part } else { strings.erased };
-    Ok(redirect_with_flash(session, &back, &fill!(template, customer = number)))
+    Ok(redirect_with_flash(session, &back, &fill!(strings.erased, customer = number)))
 }

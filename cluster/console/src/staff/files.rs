@@ -67,7 +67,7 @@ pub(super) async fn with_payment_files<T: Send + 'static>(
 ) -> Result<T, Error> {
     let customers = session.customer_file.clone();
     let run = move |books: &dyn Connection| {
-        Ok(run_at_low_priority(|| work(PaymentFiles::new(books, directory).with_customers(customers))))
+        Ok(run_at_low_priority(|| work(PaymentFiles::new(books, directory, customers))))
     };
     Ok(session.query_ledger(run).await??)
 }
@@ -350,9 +350,7 @@ pub(super) async fn submit(Extension(jobs): Extension<BackgroundJobs>, posted: P
 fn spawn_storage_of_texts(session: &Session, directory: PathBuf, entry: BatchEntry) {
     let (connection, customers) = (session.ledger_connection.clone(), session.customer_file.clone());
     tokio::task::spawn_blocking(move || {
-        if let Err(error) =
-            PaymentFiles::new(&*connection, directory).with_customers(customers).store_texts(&entry)
-        {
+        if let Err(error) = PaymentFiles::new(&*connection, directory, customers).store_texts(&entry) {
             tracing::warn!(%error, file = entry.file.message_id, "remittance texts were not stored");
         }
     });

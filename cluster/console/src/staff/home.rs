@@ -1,7 +1,7 @@
 //! The home page of each job: pending work and the most common first actions.
 
 use super::forms::{FormInput, PageResult};
-use super::proposals::render_open_proposals;
+use super::proposals::{WAITING_LOOKUP_TIMEOUT, render_open_proposals};
 use super::{files, period, portfolio, setup, show};
 use crate::components::{business_date_metrics, is_blank, render_toolbar};
 use crate::error::Error;
@@ -33,9 +33,10 @@ pub(super) async fn home_page(session: Session) -> PageResult {
         let overview = crate::operators::render_overview(&session).await?;
         return Ok(layout::page(&session, labels.page_layout.home, &overview));
     };
-    // The overview must open while the ledger is down.
     let pending = if job == StaffJobFunction::ClusterOperator {
-        html! {}
+        // The overview must open while the ledger is down.
+        let lookup = tokio::time::timeout(WAITING_LOOKUP_TIMEOUT, render_pending_approvals(&session));
+        lookup.await.ok().and_then(Result::ok).unwrap_or_default()
     } else {
         render_pending_approvals(&session).await?
     };
@@ -158,7 +159,7 @@ async fn render_accounting_home(session: &Session) -> Result<Html, Error> {
         (render_key_metrics(&business_date_metrics(&day)))
         (show::render_cached_aggregate("sums", &sum, |lines| super::trial_balance::render_verdict(staff, lines)))
         p { (show::render_link("/console/trial-balance", staff.trial_balance)) }
-        @if session.has_permission(Permission::OperateCluster) { p { (show::render_link("/console/day-end", labels.close_the_day)) } }
+        @if session.has_permission(Permission::CloseDays) { p { (show::render_link("/console/day-end", labels.close_the_day)) } }
         (period::render_close_month_form(session, day.business_date, FormInput::default()))
     })
 }

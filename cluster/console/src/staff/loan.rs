@@ -3,7 +3,7 @@
 use super::forms::PageResult;
 use super::loan_view::{LoanWithCurrency, load_loan, render_instalments};
 use super::show::{self, parse_path_id};
-use super::{loan_actions, microfinance};
+use super::{loan_actions, microfinance, proposals, review};
 use crate::charts::{self, Chart, Series};
 use crate::components::{StatusColour, render_badge, render_labelled_values, render_toolbar};
 use crate::error::Error;
@@ -13,13 +13,13 @@ use crate::session::Session;
 use crate::table::{Cell, render_cut_notice, render_table};
 use axum::extract::Path;
 use fen_book::{AccountId, Transfer, TransferId};
-use fen_connection::LoanEventAmounts;
-use fen_ledger::{Direction, LoanNumber};
+use fen_json::loan_queries::LoanEventResponse;
+use fen_ledger::LoanNumber;
 use fen_terms::Day;
 use fen_terms::shown::{money, unsigned_money};
 use fen_workflows::formatting::{format_id, parse_id};
 use fen_workflows::loan::{MinorUnits, next_due_date_and_amount};
-use fen_workflows::loan_history::{PostedLoanEvent, daily_outstanding_principal, group_postings_into_events};
+use fen_workflows::loan_history::{PostedLoanEvent, daily_outstanding_principal, load_history};
 use fen_workflows::state::amount_owed;
 use maud::{Html, html};
 use std::time::Instant;
@@ -36,15 +36,9 @@ pub(super) async fn loan_page(session: Session, Path(loan_param): Path<String>) 
     let number = parse_path_id(&loan_param)?;
     let found = session.query_ledger(move |connection| {
         let Some(view) = load_loan(connection, number)? else { return Ok(None) };
-        let events = group_postings_into_events(connection.loan_postings(
-            LoanNumber(number),
-            Direction::OldestFirst,
-            POSTINGS_MAX,
-        )?);
-        let moved = connection.moved(LoanNumber(number), events.iter().map(|event| event.id).collect())?;
-        Ok(Some((view, events, moved)))
+        Ok(Some((view, load_history(connection, LoanNumber(number), POSTINGS_MAX)?)))
     });
-    let (view, events, moved) =
+    let (view, events) =
         found.await?.ok_or_else(|| Error::not_found(fill!(strings.no_loan, loan = loan_param)))?;
     // Finding the requesters may require reading far back in history, so the page does not wait for it.
     let ids: Vec<TransferId> = events.iter().map(|event| TransferId::new(event.id)).collect();
@@ -53,8 +47,13 @@ pub(super) async fn loan_page(session: Session, Path(loan_param): Path<String>) 
         .cached_history_lookup(name, started, move |connection| connection.requested_by(ids.clone()))
         .await;
     let (requesters, refresh) = (lookup.value().map(Vec::as_slice), lookup.refresh());
+    let waiting = proposals::render_waiting(&session, |command| {
+        review::named_loans(command).contains(&LoanNumber(number))
+    })
+    .await;
     let body = html! {
         (render_loan_summary(strings, &view))
+        (waiting)
         (loan_actions::render_loan_forms(&session, &view))
         (principal_chart(strings, &view, &events))
         h2 { (strings.instalments) }
@@ -62,7 +61,7 @@ pub(super) async fn loan_page(session: Session, Path(loan_param): Path<String>) 
         (render_toolbar(&document_links(&session, &view, &loan_param)))
         h2 { (strings.events) }
         div #events data-live=[refresh] {
-            (render_event_timeline(&session, &view, &events, &moved, requesters))
+            (render_event_timeline(&session, &view, &events, requesters))
         }
         (render_cut_notice(events.iter().map(|event| event.postings.len()).sum::<usize>() >= POSTINGS_MAX as usize))
     };
@@ -176,25 +175,42 @@ fn render_event_timeline(
     session: &Session,
     view: &LoanWithCurrency,
     events: &[PostedLoanEvent],
-    moved: &LoanEventAmounts,
     requesters: Option<&[Option<String>]>,
 ) -> Html {
     let strings = &session.messages().staff_pages;
+    // The postings lack the principal of co-lenders, and may be cut.
+    let has_all_principal =
+        events.iter().map(PostedLoanEvent::principal_change).sum::<i128>() == view.loan.balances.principal.0;
     let rows = events.iter().enumerate().rev().map(|(index, event)| {
-        let written_off = moved.amounts.get(index).copied().flatten();
-        let amount = Some(event.paid_amount()).filter(|paid| *paid > 0).or(written_off);
-        let amount = amount.map(|minor| unsigned_money(view.ledger, minor));
-        let is_reversed = event.is_reversed(events);
+        let (operation, principal) = (event.operation.as_ref(), event.principal_change());
+        let amount = Some(event.paid_amount()).filter(|paid| *paid > 0).or(operation.and_then(|operation| Some(operation.amount?.0)));
+        let is_reversed = operation.is_some_and(|operation| operation.reversed);
+        let requester = requesters.map_or("…".to_owned(), |names| show::requester_name(names.get(index).and_then(Option::as_deref)));
+        let reversal = (event.is_reversible() && !is_reversed)
+            .then(|| loan_actions::render_event_reversal_form(session, &view.loan, event.id));
         [
-Cell::date(strings.day, &event.value_date),
-Cell::text(strings.event, html! { (show::localized_ledger_term(event.name)) @if is_reversed { " (" (strings.reversed) ")" } }),
-Cell::number(strings.amount, amount.unwrap_or_default()),
-Cell::text(strings.postings, render_postings(view, &event.postings)),
-Cell::text(strings.requested_by, requesters.map_or("…", |names| show::requester_name(names.get(index).and_then(Option::as_deref)))),
-Cell::text(strings.action, html! { @if event.is_reversible() && !is_reversed { (loan_actions::render_event_reversal_form(session, &view.loan, event.id)) } }),
-]
+            Cell::date(strings.day, &event.value_date),
+            Cell::text(strings.event, html! { (show::localized_ledger_term(event.name)) @if is_reversed { " (" (strings.reversed) ")" } }),
+            Cell::number(strings.amount, amount.map_or_default(|minor| unsigned_money(view.ledger, minor))),
+            Cell::text(strings.postings, html! { (operation.map_or_default(render_new_terms)) (render_postings(view, &event.postings)) }),
+            Cell::amount(strings.principal, html! { @if principal != 0 { (money(view.ledger, principal)) } }).optional(has_all_principal),
+            Cell::text(strings.requested_by, if event.postings.is_empty() { String::new() } else { requester }),
+            Cell::text(strings.action, reversal.unwrap_or_default()),
+        ]
     });
     render_table(rows)
+}
+
+fn render_new_terms(event: &LoanEventResponse) -> Html {
+    let strings = &MessageCatalog::current().staff_pages;
+    let terms = [
+        (strings.new_rate, event.rate.clone()),
+        (strings.new_periods, event.periods.map(|periods| periods.to_string())),
+        (strings.first_due_on, event.first_due_on.map(|day| day.0.to_string())),
+        (strings.instalment_of, event.moved_from.map(|day| day.0.to_string())),
+        (strings.moves_to, event.moved_to.map(|day| day.0.to_string())),
+    ];
+    html! { @for (label, value) in terms { @if let Some(value) = value { div { (label) " " (value) } } } }
 }
 
 /// Renders the purpose of each posting. The borrower's account is implied, and any other payer or payee is named.

@@ -5,6 +5,7 @@ use super::forms::{
 };
 use super::loan_quotes;
 use super::loan_view::{LoanWithCurrency, load_loan};
+use super::picker::pick_optional;
 use super::show::{self, parse_path_id};
 use crate::error::Error;
 use crate::i18n::{MessageCatalog, fill};
@@ -240,7 +241,12 @@ fn parse_reschedule(form: &PostedForm, loan: &LoanResponse) -> Result<Reschedule
     })
 }
 
-fn parse_repayment(form: &PostedForm, loan: LoanNumber, ledger: u32) -> Result<Repayment, Error> {
+fn parse_repayment(
+    books: &dyn Connection,
+    form: &PostedForm,
+    loan: LoanNumber,
+    ledger: u32,
+) -> Result<Repayment, Error> {
     let amount = match form.field_text("how") {
         "due" | "all" if !form.field_text("amount").is_empty() => {
             return Err(Error::for_field("amount", MessageCatalog::current().staff_pages.amount_not_used));
@@ -250,7 +256,7 @@ fn parse_repayment(form: &PostedForm, loan: LoanNumber, ledger: u32) -> Result<R
         _ => RepaymentAmount::Fixed(form.amount("amount", ledger)?.get()),
     };
     let value_date = form.optional("on", PostedForm::date)?;
-    let debit_account_id = form.optional("from", PostedForm::object_id)?;
+    let debit_account_id = pick_optional(books, form, "from", ledger)?.map(fen_book::AccountId::get);
     Ok(Repayment { id: form.id()?, loan, amount, debit_account_id, value_date })
 }
 
@@ -262,12 +268,14 @@ fn submit(
     view: &LoanWithCurrency,
 ) -> Result<CommandOutcome, Error> {
     let (loan, ledger) = (parse_id(&view.loan.id).unwrap_or_default(), view.ledger);
-    let payer = || form.optional("from", PostedForm::object_id).map(input::payer_account_id);
+    let payer = || pick_optional(books, form, "from", ledger).map(Option::unwrap_or_default);
     let (amount, on) = (|| form.amount("amount", ledger), || form.optional("on", PostedForm::date));
     let charge_kind = || form.choice("kind", &ChargeKind::ALL, ChargeKind::name);
     let action = match kind {
         LoanForm::Repay => {
-            return Ok(parse_repayment(form, LoanNumber(loan), ledger)?.send(books, view.loan.payoff.0)?);
+            return Ok(
+                parse_repayment(books, form, LoanNumber(loan), ledger)?.send(books, view.loan.payoff.0)?
+            );
         }
         LoanForm::Prepay => LoanAction::Prepay { account_id: payer()?, amount: amount()? },
         LoanForm::Sell => match (form.object_id("owner")?, form.field_text("price")) {

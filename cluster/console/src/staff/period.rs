@@ -24,7 +24,7 @@ pub(super) fn render_close_month_form(
     input: FormInput<'_>,
 ) -> Html {
     let strings = &session.messages().customer_pages;
-    if !session.has_permission(Permission::OperateCluster) {
+    if !session.has_permission(Permission::ClosePeriods) {
         return html! {};
     }
     let last_month = today.and_then(|today| show::previous_month_end(Day::from_number(today.get())?));

@@ -18,6 +18,8 @@ use fen_workflows::customer;
 /// The maximum number of customers with a matching name whose accounts are offered.
 const NAME_MATCHES_MAX: usize = 20;
 
+const LIST_SEPARATORS: [char; 3] = [',', '，', ';'];
+
 /// An account that a text may mean.
 struct Candidate {
     account: Account,
@@ -39,7 +41,54 @@ pub(super) fn pick_account(
     ledger: Option<u32>,
     own: &[Account],
 ) -> Result<Account, Error> {
-    let (text, messages) = (form.field_text(field), form.session.messages());
+    pick_named(books, form, (field, form.field_text(field)), ledger, own)
+}
+
+/// Like [`pick_account`], for an optional field with a customer's account.
+pub(super) fn pick_optional(
+    books: &dyn Connection,
+    form: &PostedForm,
+    field: &str,
+    ledger: u32,
+) -> Result<Option<AccountId>, Error> {
+    form.optional(field, |form, field| Ok(pick_account(books, form, field, Some(ledger), &[])?.id))
+}
+
+/// Like [`pick_account`], for a list that is separated by commas or semicolons. Each choice keeps the other items.
+pub(super) fn pick_accounts(
+    books: &dyn Connection,
+    form: &PostedForm,
+    field: &str,
+    ledger: u32,
+) -> Result<Vec<AccountId>, Error> {
+    let split = form.field_text(field).split(LIST_SEPARATORS).map(str::trim);
+    let are_numbers = |item: &str| item.split_whitespace().all(|word| show::read(word).is_some());
+    let items: Vec<&str> = split
+        .flat_map(|item| if are_numbers(item) { item.split_whitespace().collect() } else { vec![item] })
+        .collect();
+    let pick = |index: usize| {
+        let picked = pick_named(books, form, (field, items[index]), Some(ledger), &[]);
+        picked.map(|account| account.id).map_err(|mut error| {
+            for (value, _) in error.field.iter_mut().flat_map(|field| &mut field.choices) {
+                *value =
+                    [&items[..index], &[value.replace(LIST_SEPARATORS, "").as_str()], &items[index + 1..]]
+                        .concat()
+                        .join(", ");
+            }
+            error
+        })
+    };
+    (0..items.len()).map(pick).collect()
+}
+
+fn pick_named(
+    books: &dyn Connection,
+    form: &PostedForm,
+    (field, text): (&str, &str),
+    ledger: Option<u32>,
+    own: &[Account],
+) -> Result<Account, Error> {
+    let messages = form.session.messages();
     let bracketed = text.strip_suffix(']').and_then(|text| show::read(text.rsplit_once('[')?.1));
     if let Some(number) = bracketed {
         return require_account(books, number, field);

@@ -1,10 +1,11 @@
 //! The loan portfolio page: ageing, classes and provisions. It covers one product, or all products by currency.
 
 use super::forms::PageResult;
+use super::loan_filter::LoanLinks;
 use super::show;
 use crate::components::{StatusColour, render_badge, render_share_bar, render_toolbar};
 use crate::error::Error;
-use crate::i18n::Staff;
+use crate::i18n::{MessageCatalog, Staff};
 use crate::layout::{self, render_key_metrics};
 use crate::session::Session;
 use crate::table::{Cell, render_table};
@@ -44,7 +45,7 @@ pub(super) async fn portfolio_page(session: Session) -> PageResult {
         @if !selected.is_empty() {
             p.quiet { (show::product_name(&selected)) " · " (show::render_link("/console/portfolio", strings.all_products)) }
         }
-        (show::render_cached_aggregate("sums", &portfolio, |portfolio| render_portfolio(strings, portfolio, product)))
+        (show::render_cached_aggregate("sums", &portfolio, |portfolio| render_portfolio(strings, portfolio, product, &LoanLinks::of_page(&session))))
         (render_toolbar(&[(format!("/console/reports?report=vintages&product={selected}"), session.messages().reports.vintage_curves)]))
         @if let Some(recent) = &recent {
             (show::render_cached_aggregate("lately", recent, |recent| html! {
@@ -64,19 +65,24 @@ pub(super) async fn render_overdue_counts(session: &Session) -> Result<Html, Err
         all.retain(|totals| totals.by_days_past_due.iter().skip(1).any(|slice| slice.loans > 0));
         html! {
             @if all.is_empty() { p { (session.messages().customer_pages.none_overdue) } }
-            @for totals in &all { (render_ageing(strings, &currency(totals.ledger), totals)) }
+            @for totals in &all { (render_ageing(strings, &currency(totals.ledger), totals, &LoanLinks::of_page(session))) }
         }
     }))
 }
 
-fn render_ageing(strings: &Staff, title: &str, totals: &LoanTotalsInCurrency) -> Html {
+fn render_ageing(strings: &Staff, title: &str, totals: &LoanTotalsInCurrency, links: &LoanLinks) -> Html {
     let ageing = AGEING_BUCKETS.map(|(name, days)| (name, StatusColour::of_days_past_due(days)));
     let headings = (title, strings.days_past_due_column);
-    render_portfolio_breakdown(strings, totals.ledger, headings, &ageing, &totals.by_days_past_due)
+    render_portfolio_breakdown(links, totals.ledger, headings, &ageing, &totals.by_days_past_due)
 }
 
 /// Renders the portfolio of one product or of all products.
-fn render_portfolio(strings: &Staff, portfolio: &Portfolio, selected: Option<u128>) -> Html {
+fn render_portfolio(
+    strings: &Staff,
+    portfolio: &Portfolio,
+    selected: Option<u128>,
+    links: &LoanLinks,
+) -> Html {
     let is_selected = |product: &&ProductPortfolio| {
         selected.is_none_or(|selected| product.product_id == ProductNumber(selected))
     };
@@ -84,7 +90,7 @@ fn render_portfolio(strings: &Staff, portfolio: &Portfolio, selected: Option<u12
     html! {
         p.quiet { (strings.as_of) " " (portfolio.as_of.map_or_default(show::format_business_date)) }
         @if by_currency.is_empty() { p { (strings.no_loans) } }
-        @for totals in &by_currency { (render_totals(strings, totals)) }
+        @for totals in &by_currency { (render_totals(strings, totals, links)) }
         @if selected.is_none() && !portfolio.products.is_empty() {
             h2 { (strings.products) }
             (render_products_table(strings, &portfolio.products))
@@ -105,11 +111,12 @@ fn disbursements_table(strings: &Staff, transfers: &[Transfer]) -> Html {
     render_table(transfers.iter().map(row))
 }
 
-fn render_totals(strings: &Staff, totals: &LoanTotalsInCurrency) -> Html {
+fn render_totals(strings: &Staff, totals: &LoanTotalsInCurrency, links: &LoanLinks) -> Html {
     let ledger = totals.ledger;
     let money = |sum: Money| html! { (money(ledger, sum.get())) };
+    let in_ledger = |sum| html! { a href="/console/trial-balance" { (money(sum)) } };
     let metrics = [
-        (strings.principal_outstanding, money(totals.open_loans.principal)),
+        (strings.principal_outstanding, in_ledger(totals.open_loans.principal)),
         (strings.open_loans, html! { (count(totals.open_loans.loans)) }),
         (strings.borrowers, html! { (count(totals.borrower_count)) }),
         (
@@ -118,9 +125,9 @@ fn render_totals(strings: &Staff, totals: &LoanTotalsInCurrency) -> Html {
                 (format_percentage(totals.non_performing.get(), totals.open_loans.principal.get())) " " small { (money(totals.non_performing)) }
             },
         ),
-        (strings.provisions, money(totals.open_loans.provision)),
-        (strings.written_off_total, money(totals.written_off.principal)),
-        (strings.recovered, money(totals.recovered)),
+        (strings.provisions, in_ledger(totals.open_loans.provision)),
+        (strings.written_off_total, links.to_loans("written-off", money(totals.written_off.principal))),
+        (strings.recovered, in_ledger(totals.recovered)),
         (strings.drawn, money(totals.disbursed_amount)),
     ];
     let classes = Class::ALL.map(|class| (class.name(), StatusColour::from_status_name(class.name())));
@@ -128,8 +135,8 @@ fn render_totals(strings: &Staff, totals: &LoanTotalsInCurrency) -> Html {
         h2 { (currency(ledger)) }
         (render_key_metrics(&metrics))
         div.pair {
-            (render_ageing(strings, strings.ageing, totals))
-        (render_portfolio_breakdown(strings, ledger, (strings.classes, strings.class), &classes, &totals.by_risk_class))
+            (render_ageing(strings, strings.ageing, totals, links))
+            (render_portfolio_breakdown(links, ledger, (strings.classes, strings.class), &classes, &totals.by_risk_class))
         }
 
     }
@@ -137,18 +144,19 @@ fn render_totals(strings: &Staff, totals: &LoanTotalsInCurrency) -> Html {
 
 /// Renders loans by age or class, with each group's share of the principal as a bar in the group's colour.
 fn render_portfolio_breakdown(
-    strings: &Staff,
+    links: &LoanLinks,
     ledger: u32,
     (title, head): (&str, &str),
     groups: &[(&str, StatusColour)],
     slices: &[LoanGroupTotals],
 ) -> Html {
+    let strings = &MessageCatalog::current().staff_pages;
     let total: i128 = slices.iter().map(|slice| slice.principal.get()).sum();
     let rows = groups.iter().zip(slices).map(|((name, tone), slice)| {
         [
 Cell::text(head, render_badge(*tone, &show::localized_ledger_term(name))),
 Cell::amount(strings.loans, count(slice.loans)),
-Cell::amount(strings.principal, money(ledger, slice.principal.get())),
+Cell::amount(strings.principal, links.to_loans(name, money(ledger, slice.principal.get()))),
 Cell::number(strings.share, html! { (format_percentage(slice.principal.get(), total)) (render_share_bar(*tone, slice.principal.get(), total)) }),
 Cell::amount(strings.provisions, money(ledger, slice.provision.get())),
 ]

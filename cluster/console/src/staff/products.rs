@@ -226,6 +226,16 @@ pub(super) async fn product_page(
     let (by_default, specified): (Vec<_>, Vec<_>) =
         terms.into_iter().partition(|(name, _)| defaults.contains(&name.as_str()));
     let open: Vec<String> = open.iter().map(|name| show::localized_ledger_term(name)).collect();
+    let (id, servicing) = (show::parse_path_id(&product_param)?, &session.messages().loan_servicing);
+    let cover = session
+        .query_ledger(move |books| books.run_report(fen_connection::report_query::CoverPolicies(vec![id])));
+    let cover = cover.await?.pop().flatten().map(|policy| {
+        crate::components::render_labelled_values(&[
+            (servicing.guarantee_weight, html! { (policy.guarantee_weight) }),
+            (servicing.collateral_weight, html! { (policy.collateral_weight) }),
+            (servicing.group_weight, html! { (policy.group_weight) }),
+        ])
+    });
     let body = html! {
         p { (build_product_choice(strings, &product).terms_summary) ". " (strings.version) " " (product["product_version"]) }
         (render_toolbar(&[
@@ -236,6 +246,7 @@ pub(super) async fn product_page(
         h2 { (strings.fixed_by_product) }
         (render_table(specified.iter().map(row)))
         @if !open.is_empty() { h2 { (strings.set_per_loan) } p { (open.join(", ")) } }
+        @if let Some(cover) = cover { h2 { (servicing.cover_policy) } (cover) }
         details { summary { (strings.by_default) } (render_table(by_default.iter().map(row))) }
     };
     Ok(layout::page(&session, &show::product_name(product_text_field(&product, "id")), &body))

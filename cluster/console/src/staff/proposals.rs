@@ -11,7 +11,7 @@ use fen_access::request::{AccessControlRequest, AccessReply, ProposalView};
 use fen_access::role::Permission;
 use fen_api::Client;
 use fen_api::preview::decode_proposed_command;
-use fen_book::AccountId;
+use fen_ledger::Body;
 use maud::{Html, html};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use tokio::time::timeout;
@@ -19,8 +19,8 @@ use tokio::time::timeout;
 /// The number of proposals on a page whose commands are described in full, which takes lookups.
 const DESCRIBED_PROPOSALS_MAX: usize = 50;
 
-/// How long an account's page waits for its proposals.
-const WAITING_LOOKUP_TIMEOUT: Duration = Duration::from_secs(2);
+/// How long a page that is usable without proposals waits for them.
+pub(super) const WAITING_LOOKUP_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Describes each proposal as its requester's review did, and an open one in full if `is_review`. The others keep the cluster's summary.
 pub(super) async fn describe_proposals(
@@ -28,18 +28,21 @@ pub(super) async fn describe_proposals(
     views: &[ProposalView],
     is_review: bool,
 ) -> Result<Vec<Html>, Error> {
-    let proposals: Vec<_> = views.iter().map(|view| view.proposal.clone()).collect();
+    let views = views.to_vec();
     let described = session.query_ledger(move |books| {
-        let described = proposals.iter().enumerate().map(|(index, proposal)| {
-            let command = decode_proposed_command(&proposal.encoded_request)
-                .filter(|_| index < DESCRIBED_PROPOSALS_MAX);
-            let lines = command.as_ref().map(|command| review::render_command(books, command)).filter(|lines| !is_blank(lines));
-let reviewed = command.filter(|_| is_review && proposal.is_open_at(now_ms()));
-html! {
-                (lines.unwrap_or_else(|| html! { p { (show::message_with_customer_names(&proposal.description)) } }))
-                @if let Some(command) = reviewed { (review::render_for_approver(books, &command)) }
-            }
-        });
+        let described =
+            views.iter().enumerate().map(|(index, ProposalView { proposal, may_withdraw, .. })| {
+                let command = decode_proposed_command(&proposal.encoded_request)
+                    .filter(|_| index < DESCRIBED_PROPOSALS_MAX);
+                let lines = command.as_ref().map(|command| review::render_command(books, command));
+                // A preview needs the right to write, which the requester and the approvers have.
+                let reviewed = command.filter(|_| is_review && *may_withdraw);
+                html! {
+                    @if let Some(lines) = lines.filter(|lines| !is_blank(lines)) { (lines) }
+                    @else { div { (show::render_logged_text(&proposal.description)) } }
+                    @if let Some(command) = reviewed { (review::render_for_approver(books, &command)) }
+                }
+            });
         Ok(described.collect())
     });
     described.await
@@ -82,11 +85,10 @@ pub(super) async fn render_open_proposals(
     } })
 }
 
-/// Renders the proposals that name an account. The account's page stays usable without them.
-pub(super) async fn render_waiting_payments(session: &Session, account: AccountId) -> Html {
+/// Renders the proposals about an account or a loan, whose page stays usable without them.
+pub(super) async fn render_waiting(session: &Session, is_about: impl Fn(&Body) -> bool) -> Html {
     let open = render_open_proposals(session, move |view| {
-        let command = decode_proposed_command(&view.proposal.encoded_request);
-        command.is_some_and(|command| review::named_accounts(&command).contains(&account))
+        decode_proposed_command(&view.proposal.encoded_request).is_some_and(|command| is_about(&command))
     });
     let items = timeout(WAITING_LOOKUP_TIMEOUT, open).await.ok().and_then(Result::ok).unwrap_or_default();
     html! { @if !is_blank(&items) { h2 { (session.messages().errors.awaiting_approval_title) } ul.people { (items) } } }

@@ -101,7 +101,7 @@ async fn render(session: &Session, report: RiskReport, request: PortfolioQuery) 
                 ))
             });
             show::render_cached_aggregate("report", &found.await?, |(groups, history)| {
-                quality::render(by, groups, history)
+                quality::render(by, groups, history, &loan_filter::LoanLinks::of_page(session))
             })
         }
         RiskReport::RollRates => {

@@ -12,39 +12,22 @@
 mod command;
 mod effects;
 
-pub(super) use command::{named_accounts, render_command};
+pub(super) use command::{named_accounts, named_loans, render_command};
 
 use super::show;
 use crate::cookies::encode_hex;
 use crate::error::Error;
+use crate::i18n::status_message;
 use crate::layout;
 use crate::posted::{PostedForm, REVIEWED_FIELD};
 use fen_book::agreement::command::{AgreementAction, AgreementCommand};
 use fen_book::loan::command::LoanReply;
-use fen_book::mark::{Mark, Role};
-use fen_book::{Reply, TimeoutSeconds, TimestampedStatus};
-use fen_connection::{Connection, ConnectionError, ErrorCause, ErrorCode, Interceptor, Preview};
+use fen_book::{Reply, TimestampedStatus};
+use fen_connection::{Connection, ConnectionError, ErrorCause, Interceptor, Preview};
 use fen_ledger::Body;
 use maud::{Html, html};
 use sha2::{Digest as _, Sha256};
 use std::sync::OnceLock;
-
-fn digest(bytes: &[u8]) -> String {
-    encode_hex(&Sha256::digest(bytes)[..16])
-}
-
-/// Returns the digest of a command, without the time that a capture leaves to the rest of its payment, which runs down.
-fn command_digest(command: &Body) -> String {
-    let mut command = command.clone();
-    if let Body::Transfers(transfers) = &mut command {
-        for rest in
-            transfers.iter_mut().filter(|one| Mark::of(one).is_some_and(|mark| mark.role == Role::Remainder))
-        {
-            rest.timeout = TimeoutSeconds::ZERO;
-        }
-    }
-    digest(command.command().encode().1)
-}
 
 /// Returns the review page, unless the form confirms exactly these `facts`. The page also shows `context`, which may
 /// change without a new review. `back` is where the user goes instead of confirming.
@@ -54,8 +37,8 @@ pub(super) fn confirm(
     facts: &Html,
     context: impl FnOnce() -> Html,
 ) -> Result<(), Error> {
-    let (reviewed, current) =
-        (posted.field_text(REVIEWED_FIELD), digest(facts.clone().into_string().as_bytes()));
+    let reviewed = posted.field_text(REVIEWED_FIELD);
+    let current = encode_hex(&Sha256::digest(facts.clone().into_string())[..16]);
     if reviewed == current {
         return Ok(());
     }
@@ -90,21 +73,17 @@ pub(super) fn run_reviewed<T>(
     let verdict: OnceLock<Result<(), Error>> = OnceLock::new();
     let on_write = |books: &dyn Connection, command: Body| -> Result<Reply, ConnectionError> {
         if verdict.get().is_none() && !is_harmless(&command) {
-            let forecast = match books.preview(command.clone()) {
-                Ok(preview) => {
-                    let statuses = status_names(&preview.reply);
-                    let has = |name: &str| statuses.iter().flatten().any(|status| status == name);
-                    if statuses.is_some() && !has("created") && !has("set") {
-                        // A repetition needs no review. A rejection is not sent, so that it uses up no id.
-                        return if has("exists") { books.execute(command) } else { Ok(preview.reply) };
-                    }
-                    Forecast::Preview(Box::new(preview))
-                }
-                Err(error) if error.code() == ErrorCode::ApprovalRequired => Forecast::NeedsApproval,
-                Err(error) if error.cause() == Some(&ErrorCause::SpansShards) => Forecast::SpansShards,
+            let preview = match books.preview(command.clone()) {
+                Ok(preview) => match rejection(&preview).as_deref() {
+                    // A repetition needs no review. A rejection is not sent, so that it uses up no id.
+                    Some("exists") => return books.execute(command),
+                    Some(_) => return Ok(preview.reply),
+                    None => Some(preview),
+                },
+                Err(error) if error.cause() == Some(&ErrorCause::SpansShards) => None,
                 Err(error) => return Err(error),
             };
-            verdict.get_or_init(|| ask(books, posted, back, &command, &forecast));
+            verdict.get_or_init(|| ask(books, posted, back, &command, preview.as_ref()));
         }
         if let Some(Err(_review_page)) = verdict.get() {
             return Err(ConnectionError::invalid_request("the command awaits its review"));
@@ -117,14 +96,12 @@ pub(super) fn run_reviewed<T>(
 
 /// Renders what the requester of a command that awaits approval saw below its description, as of now.
 pub(super) fn render_for_approver(books: &dyn Connection, command: &Body) -> Html {
-    html! { (effects::render_loans(books, command)) (effects::render_context(books, command, &Forecast::NeedsApproval)) }
-}
-
-/// What the ledger can say about a command in advance.
-enum Forecast {
-    Preview(Box<Preview>),
-    NeedsApproval,
-    SpansShards,
+    let preview = books.preview(command.clone()).ok();
+    html! {
+        @if let Some(status) = preview.as_ref().and_then(rejection) { (render_warning(status_message(&status))) }
+        (effects::render_effects(books, command, preview.as_ref()))
+        (effects::render_context(books, command, preview.as_ref()))
+    }
 }
 
 fn ask(
@@ -132,16 +109,19 @@ fn ask(
     posted: &PostedForm,
     back: &str,
     command: &Body,
-    forecast: &Forecast,
+    preview: Option<&Preview>,
 ) -> Result<(), Error> {
+    let strings = &posted.session.messages().customer_pages;
     let facts = html! {
-        div.request data-command=(command_digest(command)) { (render_command(books, command)) }
+        div.request { (render_command(books, command)) }
         @for text in ["purpose", "narrative", "reason"].map(|field| posted.field_text(field)) {
             @if !text.is_empty() { p { q { (text) } } }
         }
-        (effects::render_effects(books, command, forecast))
+        @if preview.is_none() { p.message.careful { (strings.no_preview_across_shards) } }
+        @if preview.is_some_and(|preview| preview.needs_approval) { p.message.careful { (strings.will_need_approval) } }
+        (effects::render_effects(books, command, preview))
     };
-    confirm(posted, back, &facts, || effects::render_context(books, command, forecast))
+    confirm(posted, back, &facts, || effects::render_context(books, command, preview))
 }
 
 /// Returns whether a command only changes a setting that the same form can change back.
@@ -152,23 +132,28 @@ fn is_harmless(command: &Body) -> bool {
     orders.iter().all(|order| matches!(order.act, Collections(_) | SetRule(_) | EndRule | Hold { .. }))
 }
 
-/// Returns the names of a reply's statuses, or `None` for a reply to a command that no form previews.
-fn status_names(reply: &Reply) -> Option<Vec<String>> {
+/// Returns the status of a command that would have no effect. It is `exists` for a repetition.
+fn rejection(preview: &Preview) -> Option<String> {
     fn names<S: ToString>(outcomes: &[TimestampedStatus<S>]) -> Vec<String> {
         outcomes.iter().map(|outcome| outcome.status.to_string()).collect()
     }
-    match reply {
-        Reply::Transfers(outcomes) => Some(names(outcomes)),
-        Reply::Limits(outcomes) => Some(names(outcomes)),
-        Reply::Agreements(outcomes) => Some(names(outcomes)),
-        Reply::Loans(LoanReply::Orders(outcomes)) => Some(names(outcomes)),
-        Reply::Loans(LoanReply::Product(outcome)) => Some(vec![outcome.status.name().to_owned()]),
+    let names = match &preview.reply {
+        Reply::Transfers(outcomes) => names(outcomes),
+        Reply::Limits(outcomes) => names(outcomes),
+        Reply::Agreements(outcomes) => names(outcomes),
+        Reply::Loans(LoanReply::Orders(outcomes)) => names(outcomes),
+        Reply::Loans(LoanReply::Product(outcome)) => vec![outcome.status.name().to_owned()],
         Reply::Loans(LoanReply::DayEnd(_))
         | Reply::Accounts(_)
         | Reply::Receipts(_)
         | Reply::Openings(_)
         | Reply::ChainEnds(_)
         | Reply::Batch(_)
-        | Reply::Done => None,
-    }
+        | Reply::Done => return None,
+    };
+    let has_effect = names.iter().any(|name| name == "created" || name == "set");
+    names
+        .into_iter()
+        .min_by_key(|name| (name != "exists", name == "linked_event_failed"))
+        .filter(|_| !has_effect)
 }

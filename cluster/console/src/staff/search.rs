@@ -312,7 +312,7 @@ fn render_payments<'a>(payments: impl Iterator<Item = (&'a Transfer, &'a str)>) 
     let row = |(transfer, text): (&Transfer, &str)| {
         [
             Cell::text(strings.payment, show::transfer_link(transfer)),
-            Cell::text(strings.what, show::describe_transfer(transfer)),
+            Cell::text(strings.what, show::describe_transfer(transfer, &[])),
             Cell::text(strings.remittance, text).optional(!text.is_empty()),
             Cell::text(strings.from, show::account_with_holder(transfer.debit_account_id)),
             Cell::text(strings.to, show::account_with_holder(transfer.credit_account_id)),

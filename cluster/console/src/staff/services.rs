@@ -170,8 +170,8 @@ impl UserWorkflows {
             )));
         }
         let directory = self.payment_files_directory.clone().unwrap_or_default();
-        let files = PaymentFiles::new(&*self.user.ledger_connection, directory)
-            .with_customers(self.user.customer_file.clone());
+        let files =
+            PaymentFiles::new(&*self.user.ledger_connection, directory, self.user.customer_file.clone());
         let erased = erase_payment_texts(self.user.permissions, &files, number)?;
         let lagging_nodes = erased.erase_record(file, number)?;
         truncate_erased_documents(self.payment_files_directory.as_deref(), file)?;
@@ -249,8 +249,11 @@ impl UserWorkflows {
     }
 
     fn payment_files(&self) -> Result<PaymentFiles<'_>, ServiceError> {
-        Ok(PaymentFiles::new(&*self.user.ledger_connection, self.directory()?)
-            .with_customers(self.user.customer_file.clone()))
+        Ok(PaymentFiles::new(
+            &*self.user.ledger_connection,
+            self.directory()?,
+            self.user.customer_file.clone(),
+        ))
     }
 
     /// Returns all payment files, newest first.
@@ -282,7 +285,7 @@ impl UserWorkflows {
             with_upload(directory, (new_id(), content), false, |path| {
                 let submission =
                     FileSubmission { path, rules: &rules, submitted_by: by, message_id, duplicates };
-                PaymentFiles::new(books, directory).submit(&submission)
+                PaymentFiles::new(books, directory, None).submit(&submission)
             })
         });
         let entry = submitted?.registry_entry;
@@ -349,7 +352,7 @@ impl UserWorkflows {
             sequential_connection(self.user.cluster_client.as_ref(), &self.user.ledger_connection);
         let executed = run_at_low_priority(|| {
             let _execution = FILE_EXECUTION_LOCK.lock().unwrap_or_else(PoisonError::into_inner);
-            work(&*connection, &PaymentFiles::new(&*connection, directory).with_customers(customers))
+            work(&*connection, &PaymentFiles::new(&*connection, directory, customers))
         });
         Ok(executed?)
     }

@@ -13,10 +13,10 @@ use fen_workflows::calendar;
 use fen_workflows::starter::{self, StarterError};
 use maud::{Html, html};
 
-/// Renders the form if the user is an administrator and this node lacks the starter bank.
+/// If this node lacks the starter bank, renders the form for an administrator, and a notice for other staff.
 pub(super) async fn render_offer(session: &Session) -> Html {
     let directory =
-        session.backend_host.files_directory().filter(|_| session.has_permission(Permission::ActAlone));
+        session.backend_host.files_directory().filter(|_| session.has_permission(Permission::ReadCustomers));
     let Some(directory) = directory else { return html! {} };
     let is_needed = session.cached_aggregate("needs set-up", FreshnessPolicy::UntilChanged, move |books| {
         starter::is_needed(books, &directory)
@@ -24,7 +24,9 @@ pub(super) async fn render_offer(session: &Session) -> Html {
     let Ok(found) = is_needed.await else { return html! {} };
     html! { div #setup data-live=[found.is_refreshing.then_some("soon")] {
         @if !found.is_refreshing && found.value_with_age.is_some_and(|(is_needed, _)| *is_needed) {
-            section.card { h2 { (session.messages().customer_pages.set_up) } (render_form(session, FormInput::default())) }
+            @if session.has_permission(Permission::ActAlone) {
+                section.card { h2 { (session.messages().customer_pages.set_up) } (render_form(session, FormInput::default())) }
+            } @else { (layout::render_warning(session.messages().customer_pages.not_set_up)) }
         }
     } }
 }

@@ -5,6 +5,7 @@ use crate::components::{StatusColour, render_badge};
 use crate::error::Error;
 use crate::i18n::{MessageCatalog, fill};
 use crate::layout::{self, render_warning};
+use crate::logged;
 use crate::names::customer_name_placeholder;
 use crate::session::Session;
 use crate::sum_cache::CachedAggregate;
@@ -19,6 +20,7 @@ pub(super) use fen_workflows::formatting::format_money as money;
 use fen_workflows::formatting::{format_balance, format_id, is_user_visible_id, parse_id};
 use fen_workflows::language::localize_term;
 use fen_workflows::loan::{LoanComponent, LoanResponse};
+use fen_workflows::state::describe_entry;
 use maud::{Html, html};
 use uuid::Uuid;
 
@@ -107,18 +109,14 @@ pub(super) fn account_with_title(account: &Account) -> Html {
     html! { (account_with_holder(account.id)) @if is_own { " " span.person { (account_title(account)) } } }
 }
 
-/// Renders a message from the cluster, such as `payment of 5.00 CNY from account 1001 to account 1002`,
-/// with the short names of the accounts that it mentions, and their holders.
-pub(super) fn message_with_customer_names(message: &str) -> Html {
-    let tokens: Vec<&str> = message.split(' ').collect();
-    html! { @for (index, token) in tokens.iter().enumerate() {
-        @let (before, digits) = (index.checked_sub(1).map(|before| tokens[before]), token.trim_end_matches([',', ';', ':', '.']));
-        @if index > 0 { " " }
-        @if let Some(number) = read(digits).filter(|_| matches!(before, Some("account" | "customer"))) {
-            @let holder = customer::customer_number(number);
-            (name(number)) @if holder != u64::MAX { (customer_name_placeholder(holder)) } (token[digits.len()..])
-        } @else { (token) }
-    } }
+/// Renders a text of the cluster, such as `payment of 5.00 CNY from account 1001 to account 1002`, in the page's
+/// language, with the short names of the accounts that it mentions, and their holders.
+pub(super) fn render_logged_text(text: &str) -> Html {
+    logged::render_with(text, |kind, digits| {
+        let number = read(digits).filter(|_| matches!(kind, "account" | "customer"))?;
+        let holder = customer::customer_number(number);
+        Some(html! { (name(number)) @if holder != u64::MAX { (customer_name_placeholder(holder)) } })
+    })
 }
 
 /// Renders an account without its holder's name, for contexts in which the holder is obvious.
@@ -200,7 +198,7 @@ pub(super) fn loan_status_badge(loan: &LoanResponse) -> Html {
 }
 
 /// Renders the form that selects the days of a page. Its fields show the `days` in effect, or else the page's parameters.
-pub(super) fn render_period_form(session: &Session, days: Option<(Day, Day)>) -> Html {
+pub(super) fn render_period_form(session: &Session, days: Option<(Day, Day)>, other_fields: &Html) -> Html {
     let (strings, entered) =
         (&session.messages().staff_pages, ["from", "to"].map(|name| session.parameter(name).to_owned()));
     let [from, to] = days.map_or(entered, |(first, last)| [first.to_string(), last.to_string()]);
@@ -208,6 +206,7 @@ pub(super) fn render_period_form(session: &Session, days: Option<(Day, Day)>) ->
         form method="get" action=(session.request_path) {
             (layout::render_optional_field(strings.from_day, "from", "date", &from))
             (layout::render_optional_field(strings.to_day, "to", "date", &to))
+            (other_fields)
             button.plain { (strings.show) }
         }
     }
@@ -308,78 +307,57 @@ pub(super) fn format_loan_price(loan: &LoanResponse) -> String {
     fill!(strings.rate_for, rate, per) + &cost.unwrap_or_default()
 }
 
-/// Renders the operation that made a transfer. For a loan posting, it includes the loan and the component that was paid.
-fn describe_entry_kind(transfer: &Transfer, kind: EntryKind) -> Html {
-    let (strings, subject) = (&MessageCatalog::current().staff_pages, transfer.user_data_128);
+/// Renders what a transfer is, as a link to the loan or the payment that it belongs to. `own` has the bank's accounts.
+pub(super) fn describe_transfer(transfer: &Transfer, own: &[Account]) -> Html {
+    let (messages, flags, subject) = (MessageCatalog::current(), transfer.flags, transfer.user_data_128);
+    let strings = &messages.staff_pages;
+    let link = match EntryKind::of(transfer) {
+        EntryKind::Reversal | EntryKind::Refund => Some(transfer_url(subject)),
+        EntryKind::Loan(_) if subject != 0 => Some(format!("/console/loans/{}", format_id(subject))),
+        EntryKind::Interbank(_) => BankSettings::current()
+            .interbank_url()
+            .map(|url| format!("{url}/payments/{}", Uuid::from_u128(subject))),
+        EntryKind::Payment
+        | EntryKind::Loan(_)
+        | EntryKind::Automatic(_)
+        | EntryKind::Receivable(_)
+        | EntryKind::Card(_)
+        | EntryKind::Accounting(_) => None,
+    };
     let component =
         [transfer.debit_account_id, transfer.credit_account_id].into_iter().find_map(loan_component_label);
-    let term = |name: &str| html! { (localized_ledger_term(name)) @if let Some(component) = component { ": " (component) } };
-    match kind {
-        EntryKind::Payment => {
-            html! { (strings.payment) @if transfer.code.get() != 1 { ", " (strings.code) " " (transfer.code) } }
+    let kind = describe_entry(messages.language, transfer, own).map(|text| {
+        html! {
+            @if let Some(link) = link { (render_link(&link, &text)) } @else { (text) }
+            @if let Some(component) = component { ": " (component) }
         }
-        EntryKind::Reversal => {
-            render_link(&format!("/console/transfers/{}", format_id(subject)), strings.reversal)
-        }
-        EntryKind::Refund => render_link(
-            &format!("/console/transfers/{}", format_id(subject)),
-            &localized_ledger_term("refund"),
-        ),
-        EntryKind::Loan(name) if subject != 0 => {
-            html! { (strings.loan) " " (loan_link(LoanNumber(subject))) " " (term(name)) }
-        }
-        EntryKind::Receivable(name) => {
-            html! { (strings.receivable) " " (format_id(subject)) " " (term(name)) }
-        }
-        EntryKind::Interbank(name) => {
-            let (payment, settings) = (Uuid::from_u128(subject), BankSettings::current());
-            let text = format!("{} {payment}", localized_ledger_term(name));
-            settings.interbank_url().map_or_else(
-                || html! { (text) },
-                |url| render_link(&format!("{url}/payments/{payment}"), &text),
-            )
-        }
-        EntryKind::Loan(name)
-        | EntryKind::Automatic(name)
-        | EntryKind::Card(name)
-        | EntryKind::Accounting(name) => term(name),
-    }
-}
-
-/// Renders a short description of a transfer.
-pub(super) fn describe_transfer(transfer: &Transfer) -> Html {
-    let (flags, kind, strings) =
-        (transfer.flags, EntryKind::of(transfer), &MessageCatalog::current().staff_pages);
-    let reservation = render_link(
-        &format!("/console/transfers/{}", format_id(transfer.pending_id.get())),
-        strings.reservation,
-    );
-    let is_payment = kind == EntryKind::Payment;
-    if flags.contains(TransferFlags::CLOSING_DEBIT) {
-        html! { (MessageCatalog::current().customer_pages.close_account) }
-    } else if flags.contains(TransferFlags::PENDING) {
-        html! { (strings.reservation) @if !is_payment { ": " (describe_entry_kind(transfer, kind)) } }
-    } else if flags.contains(TransferFlags::VOID_PENDING_TRANSFER) {
-        html! { (strings.released) " " (reservation) }
-    } else if flags.contains(TransferFlags::POST_PENDING_TRANSFER) && is_payment {
-        html! { (strings.paid_of) " " (reservation) }
-    } else {
-        describe_entry_kind(transfer, kind)
+    });
+    let reservation = render_link(&transfer_url(transfer.pending_id.get()), strings.reservation);
+    html! {
+        @if flags.contains(TransferFlags::CLOSING_DEBIT) { (messages.customer_pages.close_account) }
+        @else if flags.contains(TransferFlags::PENDING) { (strings.reservation) @if let Some(kind) = kind { ": " (kind) } }
+        @else if flags.contains(TransferFlags::VOID_PENDING_TRANSFER) { (strings.released) " " (reservation) }
+        @else if let Some(kind) = kind { (kind) }
+        @else if flags.contains(TransferFlags::POST_PENDING_TRANSFER) { (strings.paid_of) " " (reservation) }
+        @else { (strings.payment) @if transfer.code.get() != 1 { ", " (strings.code) " " (transfer.code) } }
     }
 }
 
 /// Returns the display name of a requester recorded in history. `None` means that requesters were not
 /// recorded at the time.
-pub(super) fn requester_name(name: Option<&str>) -> &str {
-    let strings = &MessageCatalog::current().staff_pages;
-    match name {
+pub(super) fn requester_name(name: Option<&str>) -> String {
+    let (messages, strings) = (MessageCatalog::current(), &MessageCatalog::current().staff_pages);
+    let name = match name {
         None => strings.not_recorded,
         Some("") => strings.system_user,
-        Some(name) if name == fen_ledger::LOCAL_CALLER_NAME => {
-            MessageCatalog::current().customer_pages.local_user
-        }
+        Some(fen_ledger::LOCAL_CALLER_NAME) => messages.customer_pages.local_user,
         Some(name) => name,
-    }
+    };
+    let approved = name.split_once(", released by ");
+    approved.map_or_else(
+        || name.to_owned(),
+        |(requester, approver)| fill!(strings.released_by, requester, approver),
+    )
 }
 
 /// Returns the loan component that a control account represents.

@@ -51,10 +51,8 @@ pub(super) async fn render_instructions(session: &Session, account: AccountId) -
         return html! {};
     }
     let found = session.query_ledger(move |books| {
-        let mut listing = books.standing(InstructionFilter::All)?;
-        listing.found.retain(|instruction| {
-            instruction.debit_account_id == account && instruction.cancelled_by.is_empty()
-        });
+        let mut listing = books.standing(InstructionFilter::OfPayer(account))?;
+        listing.found.retain(|instruction| instruction.cancelled_by.is_empty());
         let missed = missed_standing_payments(books, &listing.found, listing.begun)?;
         listing.found.retain(|instruction| instruction.next_after(listing.begun).is_some());
         Ok((listing.found, missed))
@@ -167,8 +165,7 @@ fn create(books: &dyn Connection, form: &PostedForm, from: u128, back: &str) -> 
     let directory = files::files_directory(&form.session)?;
     let rules = files::load_payment_file_rules(&directory, "")?;
     let mut summary = files::with_upload(&directory, (form.id()?, text.as_bytes()), false, |path| {
-        PaymentFiles::new(books, directory.clone())
-            .with_customers(form.session.customer_file.clone())
+        PaymentFiles::new(books, directory.clone(), form.session.customer_file.clone())
             .create_standing_instructions(path, &rules, &recurring)
     })?;
     if let Some((_, detail)) = summary.rejected.pop() {

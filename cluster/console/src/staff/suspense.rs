@@ -21,10 +21,9 @@ const SUSPENSE_PATH: &str = "/console/suspense";
 
 pub(super) async fn suspense_page(session: Session) -> PageResult {
     let (staff, strings) = (&session.messages().staff_pages, &session.messages().debt_collection);
-    let (customers, directory) =
-        (session.customer_file.clone(), session.backend_host.files_directory().unwrap_or_default());
+    let directory = session.backend_host.files_directory().unwrap_or_default();
     let found = with_payment_files(&session, directory, move |files| {
-        let (files, mut rows) = (files.with_customers(customers), Vec::new());
+        let mut rows = Vec::new();
         for receipt in files.open_receipts()? {
             // Suggestions take several lookups each, so only the oldest receipts get them.
             let suggestions =
@@ -72,8 +71,11 @@ fn render_forms(session: &Session, receipt: u128, loan: &str, input: FormInput<'
 
 fn resolve(books: &dyn Connection, form: &PostedForm, id: u128, is_return: bool) -> Result<Done, Error> {
     let strings = &MessageCatalog::current().debt_collection;
-    let files = PaymentFiles::new(books, form.session.backend_host.files_directory().unwrap_or_default())
-        .with_customers(form.session.customer_file.clone());
+    let files = PaymentFiles::new(
+        books,
+        form.session.backend_host.files_directory().unwrap_or_default(),
+        form.session.customer_file.clone(),
+    );
     let open = files.open_receipts()?;
     let receipt = open.iter().find(|receipt| receipt.transfer.id.get() == id);
     let receipt = receipt.ok_or_else(|| Error::for_field("", strings.not_in_suspense))?;

@@ -205,7 +205,7 @@ async fn render_requester(session: &Session, number: u128, started_at: Instant) 
     html! {
         p #asker data-live=[lookup.refresh()] {
             (session.messages().staff_pages.requested_by) " "
-            (lookup.value().map_or("…", |name| show::requester_name(name.as_deref())))
+            (lookup.value().map_or("…".to_owned(), |name| show::requester_name(name.as_deref())))
         }
     }
 }
@@ -219,7 +219,7 @@ async fn render_transfer_details(session: &Session, transfer: &Transfer, state: 
         (labels.from, cash::render_counterparty(transfer.debit_account_id, &cash)),
         (labels.to, cash::render_counterparty(transfer.credit_account_id, &cash)),
         state.map_or_else(
-            || (labels.what, cash::describe_transfer(transfer, &cash)),
+            || (labels.what, show::describe_transfer(transfer, &cash)),
             |state| (labels.state, show::status_badge(state)),
         ),
     ];

@@ -53,6 +53,8 @@ pub(super) struct Preview {
     accounts: Vec<AccountResponse>,
     /// The loans afterwards
     loans: Vec<LoanResponse>,
+    /// Whether the write would first wait for a second person's approval
+    needs_approval: bool,
 }
 
 /// The reason why a request failed. Each name has its own fields.

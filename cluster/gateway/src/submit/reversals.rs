@@ -26,7 +26,7 @@ type ReversalsByTarget = BTreeMap<GroupId, Vec<(usize, Transfer)>>;
 
 impl Gateway {
     /// Marks the cross-shard transfers that reverse the post of a cross-shard reservation.
-    pub(super) async fn mark_reversed_reservations(
+    pub(crate) async fn mark_reversed_reservations(
         &self,
         parts: &mut SubBatchesByShard,
         call: &CallContext,

@@ -123,6 +123,7 @@ impl Directory {
         if !self.access_control.are_grants_enforced() {
             return Ok(());
         }
+        let operation = operation.under(Behaviour::new(self.behaviour_version));
         let callers = RequesterAndApprover::parse(by);
         let person = |principal| self.access_control.resolve_person_alias(principal);
         authorize_requesters(

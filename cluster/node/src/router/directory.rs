@@ -269,7 +269,10 @@ fn query_standing_instructions(
     query: &wire::StandingInstructionQuery,
 ) -> wire::StandingInstructionList {
     let instructions = batches.standing_instructions();
-    let selection = if query.of_day { InstructionFilter::OfDay } else { InstructionFilter::All };
+    let of_payer =
+        query.debit_account_id.map(|id| InstructionFilter::OfPayer(fen_book::AccountId::new(id.into())));
+    let selection =
+        if query.of_day { InstructionFilter::OfDay } else { of_payer.unwrap_or(InstructionFilter::All) };
     let limit = usize::try_from(query.limit.min(REGISTRY_ENTRIES_PER_PAGE_MAX)).unwrap_or(0);
     let next_on = if query.after.is_empty() { instructions.next_due_date() } else { None };
     wire::StandingInstructionList {

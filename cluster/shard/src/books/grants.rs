@@ -218,7 +218,10 @@ impl ShardLedger {
                     Some(self.authorize_with_check(submission, |authoriser| {
                         authoriser
                             .permissions
-                            .check_role(authoriser.principal, Operation::CloseDay)
+                            .check_role(
+                                authoriser.principal,
+                                Operation::CloseDay.under(self.storage.book().behaviour()),
+                            )
                             .map(|_| ())
                     }))
                 }

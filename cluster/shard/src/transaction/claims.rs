@@ -13,6 +13,7 @@ const CLAIMED_EVENTS_PER_DECIDER_MAX: usize = 65_536;
 const SPLIT_PAUSE_NS: u64 = 3_000_000_000;
 
 /// A side that waits for its outcome.
+#[derive(Clone)]
 pub(crate) struct Claim {
     pub(crate) transaction: Transaction,
     /// The caller under whose name the side is posted.
@@ -21,7 +22,7 @@ pub(crate) struct Claim {
 }
 
 /// The open claims of one shard.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct Claims {
     by_attempt: BTreeMap<TransferId, Claim>,
     count_by_owner: BTreeMap<u128, usize>,

@@ -160,10 +160,11 @@ pub fn check_preview_is_whole(preview: &Preview) -> Result<(), InvalidRequest> {
 /// Formats the member `preview` of a JSON response, with its name.
 pub fn preview_member(preview: &Preview) -> String {
     format!(
-        r#""preview":{{"postings":{},"accounts":{},"loans":{}}}"#,
+        r#""preview":{{"postings":{},"accounts":{},"loans":{},"needs_approval":{}}}"#,
         json_list(&preview.postings),
         json_list(&preview.accounts),
         serde_json::to_string(&preview.loans).expect("serializing a response cannot fail"),
+        preview.needs_approval,
     )
 }
 

@@ -1,4 +1,4 @@
-//! The payoff quote and the preview of a rescheduling: requests and responses.
+//! The payoff quote, the preview of a rescheduling and a loan's events: requests and responses.
 
 use crate::FieldError;
 use crate::command_fields::CommandFields;
@@ -8,12 +8,53 @@ use crate::report_request::{ParameterType as Type, QueryParameter, ReportParamet
 use crate::requests;
 use crate::responses::{MinorUnits, ToResponse as _, responses};
 use crate::values::{Date, Id};
-use fen_book::loan::order::Reschedule;
+use fen_book::loan::order::{ALL_AMOUNTS_DUE, LoanAction, Reschedule};
 use fen_book::loan::status::LoanStatus;
+use fen_book::loan::view::AppliedLoanEvent;
 use fen_book::{Book, BusinessDate, LoanNumber};
 use fen_terms::Day;
 use schemars::JsonSchema;
 use serde::Deserialize;
+
+responses! {
+    /// An event of a loan. It may have no postings.
+    struct LoanEventResponse of |event: &AppliedLoanEvent| {
+        id: Id = Id(event.operation.id),
+        /// The operation. A repricing by day-end is a `reschedule`.
+        op: String = event.operation.act.operation().name().to_owned(),
+        effective_on: Date = event.operation.effective_on.into(),
+        timestamp: u64,
+        reversed: bool = event.is_reversed,
+        amount: Option<MinorUnits<u128>> = event.operation.act.amount().filter(|amount| *amount != ALL_AMOUNTS_DUE).to_response(),
+        /// The new rate, in percent and in the unit of the loan's rate.
+        rate: Option<String> as decimal = new_terms(event).rate.map(|rate| rate.to_string()),
+        /// The new number of instalments.
+        periods: Option<u16> = new_terms(event).periods,
+        first_due_on: Option<Date> = new_terms(event).first_due_on.map(Date::from),
+        /// The due date that was moved.
+        moved_from: Option<Date> = new_terms(event).shift.map(|(from, _)| from.into()),
+        moved_to: Option<Date> = new_terms(event).shift.map(|(_, to)| to.into()),
+    }
+
+    /// The events of a loan, in the order in which they were applied.
+    struct LoanEventsResponse {
+        loan_id: Id,
+        product_id: Id,
+        events: Vec<LoanEventResponse>,
+    }
+}
+
+fn new_terms(event: &AppliedLoanEvent) -> Reschedule {
+    if let LoanAction::Reschedule(change) = event.operation.act { change } else { Reschedule::default() }
+}
+
+impl LoanEventsResponse {
+    pub(crate) fn from_book(book: &Book, loan: LoanNumber) -> Option<Self> {
+        let (product, events) = book.loan_events(loan)?;
+        let events = events.iter().map(LoanEventResponse::from).collect();
+        Some(Self { loan_id: Id(loan.get()), product_id: Id(product.get()), events })
+    }
+}
 
 /// A request for the amount that settles a loan.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

@@ -1,6 +1,7 @@
 //! The responses to queries about takings loans and security.
 
 use crate::responses::{Date, Id, MinorUnits, responses};
+use fen_book::microfinance::ProvisionCoverPolicy;
 use fen_book::microfinance::view::{
     AccountSecurityView, CollateralView, GuaranteeView, LoanSecurityView, PledgeView, TakingsLoanView,
 };
@@ -94,6 +95,14 @@ responses! {
         group_leader_account_id: Option<Id>,
         /// The amount that the group has paid.
         group_called: MinorUnits = MinorUnits(security.paid_by_group.get()),
+    }
+
+    /// The percentage of each kind of cover that a product deducts from the principal before provisioning.
+    struct CoverPolicyResponse of |found: &(u128, ProvisionCoverPolicy)| {
+        product_id: Id = Id(found.0),
+        guarantee_weight: String as decimal = found.1.guarantee_weight.to_string(),
+        collateral_weight: String as decimal = found.1.collateral.to_string(),
+        group_weight: String as decimal = found.1.group.to_string(),
     }
 
     /// A valuation of collateral.

@@ -13,8 +13,8 @@ use std::path::Path;
 use std::sync::LazyLock;
 
 /// The areas that are looked up by a code that the source spells out.
-const AREAS_LOOKED_UP_BY_CODE: [&str; 7] =
-    ["cli-name", "cli-remedy", "cli-status", "customer-state", "error-code", "status", "term"];
+const AREAS_LOOKED_UP_BY_CODE: [&str; 8] =
+    ["cli-name", "cli-remedy", "cli-status", "customer-state", "error-code", "problem", "status", "term"];
 
 /// The Rust files of the other crates: path and text.
 static SOURCES: LazyLock<Vec<(String, String)>> = LazyLock::new(|| {
@@ -203,7 +203,8 @@ fn no_id_is_unused() {
             } else if AREAS_LOOKED_UP_BY_CODE.contains(&file.feature_area) {
                 codes.contains(&key.replace('_', "-"))
             } else {
-                let is_checked_by_fen = ["cli-clap", "help", "terms-remedy"].contains(&file.feature_area);
+                let is_checked_by_fen =
+                    ["cli-clap", "help", "logged", "terms-remedy"].contains(&file.feature_area);
                 is_checked_by_fen || quoted.contains(id.as_str())
             };
             if !is_used {

@@ -102,7 +102,9 @@ impl EncryptedEntryStore {
                     table.encrypted_entry(self.kind, *number)?.map(SealedEntry::open).transpose()?;
                 // Two numbers can have the same hash.
                 found.extend(
-                    details.filter(|details| query.matches(details)).map(|details| (*number, details)),
+                    details
+                        .filter(|details| query.matches(*number, details))
+                        .map(|details| (*number, details)),
                 );
             }
             Ok(found)
@@ -190,7 +192,7 @@ impl EncryptedEntryStore {
             let latest: HashMap<u32, &SealedEntry> = changed_rows.iter().copied().zip(&customers).collect();
             for (row, customer) in latest {
                 if !customer.is_erased() {
-                    names.add(row, &customer.clone().open()?);
+                    names.add(row, customer.subject_id, &customer.clone().open()?);
                 }
             }
         }

@@ -285,7 +285,7 @@ impl EntryFileIndex {
             if let (false, Ok(details)) =
                 (content.is_empty(), SealedEntry { kind, subject_id: number, version, key, content }.open())
             {
-                index.add(u32::try_from(row).map_err(io::Error::other)?, &details);
+                index.add(u32::try_from(row).map_err(io::Error::other)?, number, &details);
             }
         }
         Ok(index)

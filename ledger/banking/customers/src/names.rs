@@ -2,7 +2,7 @@
 //!
 //! Names are concatenated in a few large chunks. A few bits per customer ([`BigramFilter`]) select the
 //! candidates whose names may contain the query, and only those are read. Identity and telephone numbers
-//! match only in full, by hash. The index is never written to disk.
+//! match in full or by their last four digits, by hash, and so do the last four of a customer number. The index is never written to disk.
 //!
 //! ```text
 //! \n wangwei \n 王伟 \n anna \n ...        letters and digits alone, case-folded, without accents
@@ -26,8 +26,11 @@ const NAME_SEPARATOR: u8 = b'\n';
 /// Size of a chunk of names, in bytes. Chunks are divided among threads.
 const CHUNK_BYTES: usize = 1 << 20;
 
-/// Minimum length of an identity or telephone number.
-const ID_OR_PHONE_LENGTH_MIN: usize = 5;
+/// The number of last digits by which a number is found.
+const TAIL_DIGITS: usize = 4;
+
+/// The low bits of a number's hash, which are a checksum. The others are its [`tail_of`].
+const CHECKSUM_BITS: u32 = 18;
 
 /// Normalises text for comparison: only letters and digits, case-folded and without accents.
 fn normalize(text: &str) -> String {
@@ -112,11 +115,17 @@ fn listed_id_and_phone_numbers(details: &CustomerDetails) -> impl Iterator<Item 
     lists.flat_map(|text| text.split([',', ';', '\n']).chain(text.split(NUMBER_LIST_SEPARATORS)))
 }
 
-/// Returns the hash used to match a number in full, or 0 if the text is not such a number.
+/// Returns one more than the last four digits of a normalised number, or 0 if it does not end in four digits.
+fn tail_of(number: &str) -> u32 {
+    let tail = number.len().checked_sub(TAIL_DIGITS).and_then(|start| number.get(start..));
+    tail.and_then(|tail| tail.parse().ok()).map_or(0, |tail: u32| tail + 1)
+}
+
+/// Returns the hash used to match a number, or 0 if the text is not a number.
 fn hash_id_or_phone_number(number: &str) -> u32 {
     let number = normalize(number);
-    let is_number = number.len() >= ID_OR_PHONE_LENGTH_MIN && number.contains(char::is_numeric);
-    if is_number { crc32c::crc32c(number.as_bytes()).max(1) } else { 0 }
+    let checksum = (crc32c::crc32c(number.as_bytes()) % (1 << CHECKSUM_BITS)).max(1);
+    if number.contains(char::is_numeric) { tail_of(&number) << CHECKSUM_BITS | checksum } else { 0 }
 }
 
 /// A search query.
@@ -126,6 +135,8 @@ pub(crate) struct NameQuery {
     /// The words, each of which must occur somewhere in the names.
     words: Vec<String>,
     number_hash: u32,
+    /// The index of a word of four digits, which may end a number instead of occurring in a name.
+    tail_index: Option<usize>,
     /// The query as a passport spells it, if that differs: Müller also finds Mueller.
     passport_spelling: Option<Box<Self>>,
 }
@@ -153,21 +164,33 @@ impl NameQuery {
         words.sort_by_key(|word| std::cmp::Reverse(word.len()));
         (!words.is_empty()).then(|| Self {
             full_text: normalize(text),
+            tail_index: words.iter().position(|word| word.len() == TAIL_DIGITS && tail_of(word) != 0),
             words,
             number_hash: hash_id_or_phone_number(text),
             passport_spelling: None,
         })
     }
 
+    /// Returns the [`tail_of`] the query's word of four digits, and its other words.
+    fn tail_and_other_words(&self) -> Option<(u32, Vec<&str>)> {
+        let mut words: Vec<&str> = self.words.iter().map(String::as_str).collect();
+        Some((tail_of(words.remove(self.tail_index?)), words))
+    }
+
     /// Returns whether a customer matches the query.
-    pub(crate) fn matches(&self, details: &CustomerDetails) -> bool {
+    pub(crate) fn matches(&self, customer: u64, details: &CustomerDetails) -> bool {
         let names = name_spellings(details).collect::<Vec<_>>().join("\n");
-        let is_number = |text: &str| self.number_hash != 0 && normalize(text) == self.full_text;
+        let whole = [DetailField::IdentityNumber, DetailField::Phone].map(|field| details.get(field));
+        let numbers: Vec<String> =
+            whole.into_iter().chain(listed_id_and_phone_numbers(details)).map(normalize).collect();
+        let has_tail = |(tail, words): (u32, Vec<&str>)| {
+            numbers.iter().chain([&customer.to_string()]).any(|number| tail_of(number) == tail)
+                && words.iter().all(|word| names.contains(word))
+        };
         self.words.iter().all(|word| names.contains(word))
-            || is_number(details.get(DetailField::IdentityNumber))
-            || is_number(details.get(DetailField::Phone))
-            || listed_id_and_phone_numbers(details).any(is_number)
-            || self.passport_spelling.as_ref().is_some_and(|passport| passport.matches(details))
+            || (self.number_hash != 0 && numbers.contains(&self.full_text))
+            || self.tail_and_other_words().is_some_and(has_tail)
+            || self.passport_spelling.as_ref().is_some_and(|passport| passport.matches(customer, details))
     }
 }
 
@@ -179,10 +202,10 @@ struct NameIndexChunk {
     customer_rows: Vec<u32>,
     /// The lowest and highest row.
     row_range: (u32, u32),
-    /// Hashes of the identity number and the telephone number.
-    number_hashes: Vec<[u32; 2]>,
-    /// The row and hash of each number in a field that lists several.
-    extra_number_hashes: Vec<(u32, u32)>,
+    /// Hashes of the identity number and the telephone number, and one without a checksum of the customer number.
+    number_hashes: Vec<[u32; 3]>,
+    /// The position and hash of each number in a field that lists several.
+    extra_number_hashes: Vec<(usize, u32)>,
     bigrams: BigramFilter,
 }
 
@@ -248,7 +271,7 @@ impl<'a> RequiredSubstrings<'a> {
 pub(crate) struct NameIndex(Vec<NameIndexChunk>);
 
 impl NameIndex {
-    pub(crate) fn add(&mut self, row: u32, details: &CustomerDetails) {
+    pub(crate) fn add(&mut self, row: u32, customer: u64, details: &CustomerDetails) {
         if self.0.last().is_none_or(|chunk| chunk.text.len() >= CHUNK_BYTES) {
             self.0.push(NameIndexChunk::new());
         }
@@ -256,9 +279,9 @@ impl NameIndex {
         chunk.name_offsets.push(u32::try_from(chunk.text.len() - 1).unwrap_or(u32::MAX));
         chunk.customer_rows.push(row);
         chunk.row_range = (chunk.row_range.0.min(row), chunk.row_range.1.max(row));
-        let from = chunk.text.len() - 1;
+        let (from, position) = (chunk.text.len() - 1, chunk.customer_rows.len() - 1);
         chunk.extra_number_hashes.extend(
-            listed_id_and_phone_numbers(details).map(|number| (row, hash_id_or_phone_number(number))),
+            listed_id_and_phone_numbers(details).map(|number| (position, hash_id_or_phone_number(number))),
         );
         for name in name_spellings(details) {
             if !name.is_empty() {
@@ -267,11 +290,10 @@ impl NameIndex {
             }
         }
         let names = std::str::from_utf8(&chunk.text[from..]).unwrap_or_default();
-        chunk.bigrams.add_customer(chunk.customer_rows.len() - 1, names);
-        chunk.number_hashes.push(
-            [DetailField::IdentityNumber, DetailField::Phone]
-                .map(|field| hash_id_or_phone_number(details.get(field))),
-        );
+        chunk.bigrams.add_customer(position, names);
+        let [identity, phone] = [DetailField::IdentityNumber, DetailField::Phone]
+            .map(|field| hash_id_or_phone_number(details.get(field)));
+        chunk.number_hashes.push([identity, phone, tail_of(&customer.to_string()) << CHECKSUM_BITS]);
     }
 
     /// Merges an index built by another thread.
@@ -287,13 +309,15 @@ impl NameIndex {
             let from = removed.partition_point(|row| *row < first);
             let removed = &removed[from..from.max(removed.partition_point(|row| *row <= last))];
             let (Some(first), Some(last)) = (removed.first(), removed.last()) else { continue };
-            chunk.extra_number_hashes.retain(|(row, _)| removed.binary_search(row).is_err());
+            chunk
+                .extra_number_hashes
+                .retain(|(position, _)| removed.binary_search(&chunk.customer_rows[*position]).is_err());
             for position in 0..chunk.customer_rows.len() {
                 let row = chunk.customer_rows[position];
                 if (*first..=*last).contains(&row) && removed.binary_search(&row).is_ok() {
                     let span = chunk.name_byte_range(position);
                     chunk.text[span.start + 1..span.end - 1].fill(0);
-                    chunk.number_hashes[position] = [0; 2];
+                    chunk.number_hashes[position] = [0; 3];
                     chunk.bigrams.remove(position);
                 }
             }
@@ -303,7 +327,8 @@ impl NameIndex {
     /// Returns a limited number of matching rows: exact name matches first, then prefix matches.
     pub(crate) fn find(&self, query: &NameQuery, limit: usize) -> Vec<u32> {
         let words: Vec<&str> = query.words.iter().map(String::as_str).collect();
-        let mut found = self.find_by_number_hash(query.number_hash, limit);
+        let is_number = |hash| hash == query.number_hash;
+        let mut found = if query.number_hash == 0 { Vec::new() } else { self.find_by_number(is_number, &[]) };
         let substring_matches = self.find_substring_matches(&words, limit);
         if substring_matches.len() >= limit {
             let prefix_matches = self.find_substring_matches(&[&format!("\n{}", query.full_text)], limit);
@@ -313,6 +338,9 @@ impl NameIndex {
             found.extend(prefix_matches);
         }
         found.extend(substring_matches);
+        if let Some((tail, words)) = query.tail_and_other_words() {
+            found.extend(self.find_by_number(|hash| hash >> CHECKSUM_BITS == tail, &words));
+        }
         found.extend(query.passport_spelling.iter().flat_map(|passport| self.find(passport, limit)));
         let mut seen = std::collections::HashSet::new();
         found.retain(|row| seen.insert(*row));
@@ -320,22 +348,24 @@ impl NameIndex {
         found
     }
 
-    fn find_by_number_hash(&self, hash: u32, limit: usize) -> Vec<u32> {
-        if hash == 0 {
-            return Vec::new();
-        }
-        let mut found = self.scan_in_parallel(&|chunk| {
-            let matches = chunk
+    /// Returns the rows that have a number with a matching hash, and all `words` in their names.
+    fn find_by_number(&self, is_match: impl Fn(u32) -> bool + Sync, words: &[&str]) -> Vec<u32> {
+        let finders: Vec<_> = words.iter().map(|word| Finder::new(*word)).collect();
+        self.scan_in_parallel(&|chunk| {
+            let own = chunk
                 .number_hashes
                 .iter()
                 .enumerate()
-                .filter(|(_, number_hashes)| number_hashes.contains(&hash));
-            let listed =
-                chunk.extra_number_hashes.iter().filter(|(_, listed)| *listed == hash).map(|(row, _)| *row);
-            matches.map(|(position, _)| chunk.customer_rows[position]).chain(listed).collect()
-        });
-        found.truncate(limit);
-        found
+                .filter(|(_, hashes)| hashes.iter().any(|hash| is_match(*hash)));
+            let listed = chunk.extra_number_hashes.iter().filter(|(_, hash)| is_match(*hash));
+            let positions = own.map(|(position, _)| position).chain(listed.map(|(position, _)| *position));
+            let has_words = |position: &usize| {
+                finders
+                    .iter()
+                    .all(|finder| finder.find(&chunk.text[chunk.name_byte_range(*position)]).is_some())
+            };
+            positions.filter(has_words).map(|position| chunk.customer_rows[position]).collect()
+        })
     }
 
     fn find_substring_matches(&self, texts: &[&str], limit: usize) -> Vec<u32> {
@@ -386,11 +416,11 @@ mod tests {
         let all = [
             sample_customer("王伟", "Wang Wei", "440301199003071234"),
             sample_customer("José Müller-Ortiz", "", "X 12 34 56"),
-            sample_customer("买买提·阿不都", "Memet Abdu", ""),
+            sample_customer("买买提·阿不都", "Memet Abdu", "AB12"),
             sample_customer("王小伟", "WANG Xiaowei", ""),
         ];
         for (row, details) in (0..).zip(&all) {
-            index.add(row, details);
+            index.add(row, 70_001 + u64::from(row), details);
         }
         for (text, rows) in [
             ("王", &[0, 3][..]),
@@ -406,12 +436,18 @@ mod tests {
             ("440301 19900307 1234", &[0]),
             ("x123456", &[1]),
             ("44030119900307", &[]),
+            ("ab-12", &[2]),
+            ("1234", &[0]),
+            ("ortiz 3456", &[1]),
+            ("wang 3456", &[]),
+            ("0004", &[3]),
             ("wangjose", &[]),
             ("...", &[]),
         ] {
             assert_eq!(search_rows(&index, text), rows, "{text}");
             for (row, details) in (0..).zip(&all) {
-                let is_match = NameQuery::parse(text).is_some_and(|query| query.matches(details));
+                let is_match = NameQuery::parse(text)
+                    .is_some_and(|query| query.matches(70_001 + u64::from(row), details));
                 assert_eq!(is_match, rows.contains(&row), "{text} {row}");
             }
         }
@@ -428,7 +464,7 @@ mod tests {
                 150_002 => "Li Na".to_owned(),
                 _ => format!("Ali {row}"),
             };
-            index.add(row, &sample_customer(&name, "", ""));
+            index.add(row, 1, &sample_customer(&name, "", ""));
         }
         assert_eq!(search_rows(&index, "li")[..2], [150_001, 150_002]);
         assert_eq!(search_rows(&index, "li").len(), 100);
@@ -446,10 +482,10 @@ mod tests {
             ("A", "X12345, 030/654321; Y98765", ["x12345", "030 654321", "Y98765"]),
         ] {
             let (mut index, details) = (NameIndex::default(), sample_customer(name, "", identity));
-            index.add(0, &details);
+            index.add(0, 1, &details);
             for query in queries {
                 assert_eq!(search_rows(&index, query), [0], "{query}");
-                assert!(NameQuery::parse(query).is_some_and(|query| query.matches(&details)), "{query}");
+                assert!(NameQuery::parse(query).is_some_and(|query| query.matches(1, &details)), "{query}");
             }
             index.remove(&[0]);
             assert!(queries.iter().all(|query| search_rows(&index, query).is_empty()), "{name}");

@@ -30,7 +30,7 @@ impl SearchIndex {
                 self.customer_by_row.push(*customer);
                 u32::try_from(self.customer_by_row.len() - 1).unwrap_or(u32::MAX)
             });
-            self.names.add(row, details);
+            self.names.add(row, *customer, details);
         }
     }
 
@@ -51,12 +51,12 @@ impl SearchIndex {
         limit: usize,
     ) -> Vec<CustomerSearchHit> {
         let Some(query) = NameQuery::parse(text) else { return Vec::new() };
-        candidates.retain(|found| query.matches(&found.details));
+        candidates.retain(|found| query.matches(found.customer, &found.details));
         candidates.sort_by_key(|found| found.customer);
         candidates.dedup_by_key(|found| found.customer);
         let mut names = NameIndex::default();
         for (row, found) in (0..).zip(&candidates) {
-            names.add(row, &found.details);
+            names.add(row, found.customer, &found.details);
         }
         let rows = names.find(&query, limit.min(RESULTS_MAX));
         rows.into_iter().filter_map(|row| candidates.get(usize::try_from(row).ok()?).cloned()).collect()

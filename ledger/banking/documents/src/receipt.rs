@@ -85,7 +85,8 @@ impl DocumentSource<'_> {
             document
                 .add_summary_field(texts.what, fill!(texts.reversal_of, payment = format_id(original.get())));
         } else {
-            document.add_summary_field(texts.what, self.describe_transfer_kind(&transfer));
+            let kind = fen_workflows::state::describe_entry(self.language, &transfer, &[]);
+            document.add_summary_field(texts.what, kind.unwrap_or_else(|| texts.payment.to_owned()));
         }
         document.add_summary_field(texts.number, format_id(transfer.id.get()));
         document.closing_paragraphs.extend(self.settings.custom_text("receipt", self.language, &[]));

@@ -5,9 +5,7 @@ use crate::model::{CustomerDocument, DocumentTable};
 use crate::postings::merge_loan_event_lines;
 use crate::source::{DocumentSource, format_account_number};
 use fen_book::{Account, AccountFlags, AccountId, Balances, Transfer, TransferFlags};
-use fen_ledger::{
-    BusinessDate, Direction, EntryKind, Period, Statement, StatementLine, StatementQuery, Timestamp,
-};
+use fen_ledger::{BusinessDate, Direction, Period, Statement, StatementLine, StatementQuery, Timestamp};
 use fen_messages::fill;
 use fen_messages::labels::DocumentLabels;
 use fen_messages::message;
@@ -17,7 +15,7 @@ use fen_workflows::customer;
 use fen_workflows::description::displayed_descriptions;
 use fen_workflows::files::{RemittanceStore, payment_narrative};
 use fen_workflows::language::format_day;
-use fen_workflows::language::localize_term;
+use fen_workflows::state::{describe_entry, name_remote_payees};
 use std::collections::{BTreeSet, HashMap};
 
 /// The number of lines fetched per query.
@@ -153,6 +151,7 @@ impl DocumentSource<'_> {
             let day = i32::try_from(line.transfer.timestamp.get() / NANOSECONDS_PER_DAY).unwrap_or_default();
             line.booked_on = BusinessDate::new(day);
         }
+        name_remote_payees(self.connection, &mut statement.lines);
         Ok(statement)
     }
 
@@ -202,9 +201,7 @@ impl DocumentSource<'_> {
             });
             let purpose = file_purpose.or_else(|| descriptions[index].clone());
             let plain_kind = (!is_known && purpose.is_none()).then(|| labels.payment.to_owned());
-            let cash = fen_workflows::state::cash_movement(transfer, &own)
-                .map(|name| localize_term(self.language, name));
-            let parts = [self.describe_special_kind(transfer).or(cash).or(plain_kind), name, purpose];
+            let parts = [describe_entry(self.language, transfer, &own).or(plain_kind), name, purpose];
             parts.into_iter().chain([mandate, creditor]).flatten().collect::<Vec<_>>().join(", ")
         };
         lines.iter().enumerate().map(text).collect()
@@ -232,30 +229,6 @@ impl DocumentSource<'_> {
         }
         let bank = &self.settings.bank;
         if bank.is_empty() { DocumentLabels::of(self.language).banks_loans.to_owned() } else { bank.clone() }
-    }
-
-    /// Returns a short description of a transfer's type.
-    pub(crate) fn describe_transfer_kind(&self, transfer: &Transfer) -> String {
-        self.describe_special_kind(transfer)
-            .unwrap_or_else(|| DocumentLabels::of(self.language).payment.to_owned())
-    }
-
-    /// Describes a transfer's kind, unless it is an ordinary payment.
-    fn describe_special_kind(&self, transfer: &Transfer) -> Option<String> {
-        let term = |name| localize_term(self.language, name);
-        let id = || fen_workflows::formatting::format_id(transfer.user_data_128);
-        match EntryKind::of(transfer) {
-            EntryKind::Loan(event) => {
-                Some(fill!(DocumentLabels::of(self.language).loan_of, loan = id(), event = term(event)))
-            }
-            EntryKind::Interbank(name) => Some(format!("{} {}", term(name), id())),
-            EntryKind::Automatic(name) | EntryKind::Card(name) | EntryKind::Accounting(name) => {
-                Some(term(name))
-            }
-            EntryKind::Reversal => Some(term("reversed")),
-            EntryKind::Refund => Some(term("refund")),
-            EntryKind::Payment | EntryKind::Receivable(_) => None,
-        }
     }
 }
 

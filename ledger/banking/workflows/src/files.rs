@@ -68,26 +68,20 @@ pub fn current_local_day_and_minute(rules: &PaymentFileRules) -> (Day, u16) {
 }
 
 impl<'b> PaymentFiles<'b> {
-    /// Creates a handle for a ledger and the directory of its files.
-    pub fn new(books: &'b (dyn fen_connection::Connection + 'b), dir: impl Into<PathBuf>) -> Self {
-        Self {
-            ledger: ConnectedLedger(books),
-            store: FileStore::new(dir),
-            customers: None,
-            on_progress: None,
-        }
+    /// Creates a handle for a ledger and the directory of its files. Without a customer file, files are executed but their
+    /// remittance texts stay staged.
+    pub fn new(
+        books: &'b (dyn fen_connection::Connection + 'b),
+        dir: impl Into<PathBuf>,
+        customers: Option<Arc<dyn CustomerFile>>,
+    ) -> Self {
+        Self { ledger: ConnectedLedger(books), store: FileStore::new(dir), customers, on_progress: None }
     }
 
     /// Sets a callback for progress events.
     #[must_use]
     pub fn with_progress_callback(self, on_progress: &'b dyn Fn(FileProgressEvent<'_>)) -> Self {
         Self { on_progress: Some(on_progress), ..self }
-    }
-
-    /// Sets the customer file. Without one, files are executed but their remittance texts stay staged.
-    #[must_use]
-    pub fn with_customers(self, customers: Option<Arc<dyn CustomerFile>>) -> Self {
-        Self { customers, ..self }
     }
 
     /// Passes an account's statement to `visit` page by page, newest first, for as long as it returns `true`.

@@ -1,9 +1,12 @@
-//! A loan's events and its principal over time, derived from its postings.
+//! A loan's events and its principal over time, derived from its postings and the ledger's list of its events.
 
 use crate::formatting::is_first_posting_of_loan_event;
 use crate::loan::LoanResponse;
-use crate::payment::build_loan_event_reversal;
-use fen_book::Transfer;
+use fen_book::operations::WriteOperation;
+use fen_book::{LoanNumber, Transfer};
+use fen_connection::{Connection, ConnectionError, report_query};
+use fen_json::loan_queries::LoanEventResponse;
+use fen_ledger::Direction;
 use fen_ledger::loan_postings::{loan_statement_date, loan_statement_entry};
 use std::collections::BTreeMap;
 
@@ -18,6 +21,38 @@ pub struct PostedLoanEvent {
     pub value_date: String,
     /// The postings, in order.
     pub postings: Vec<Transfer>,
+    /// The operation, if [`load_history`] has found one. Most postings of day-end have none.
+    pub operation: Option<LoanEventResponse>,
+}
+
+/// Returns all events of a loan in the order of booking, with up to `postings_max` of its first postings.
+///
+/// # Errors
+/// Returns an error if a request fails.
+pub fn load_history(
+    books: &dyn Connection,
+    loan: LoanNumber,
+    postings_max: u32,
+) -> Result<Vec<PostedLoanEvent>, ConnectionError> {
+    let found = books.run_report(report_query::LoanEvents(vec![loan]))?.pop().flatten();
+    let mut operations: BTreeMap<u128, LoanEventResponse> =
+        found.into_iter().flat_map(|found| found.events).map(|event| (event.id.0, event)).collect();
+    let mut events =
+        group_postings_into_events(books.loan_postings(loan, Direction::OldestFirst, postings_max)?);
+    for event in &mut events {
+        event.operation = operations.remove(&event.id);
+    }
+    events.extend(operations.into_iter().map(|(id, operation)| {
+        let row = WriteOperation::ALL.iter().find(|row| row.name() == operation.op);
+        let name = row.map_or("loan event", |row| row.spec().posting_name);
+        let value_date = operation.effective_on.0.to_string();
+        PostedLoanEvent { id, name, value_date, postings: Vec::new(), operation: Some(operation) }
+    }));
+    events.sort_by_key(|event| {
+        let posted_at = event.postings.first().map(|posting| posting.timestamp.get());
+        posted_at.or(event.operation.as_ref().map(|operation| operation.timestamp))
+    });
+    Ok(events)
 }
 
 /// Groups postings into events, in order.
@@ -36,6 +71,7 @@ pub fn group_postings_into_events(postings: Vec<Transfer>) -> Vec<PostedLoanEven
                 name,
                 value_date: day,
                 postings: vec![posting],
+                operation: None,
             }),
         }
     }
@@ -48,11 +84,14 @@ impl PostedLoanEvent {
         self.postings.first().is_some_and(is_first_posting_of_loan_event) && self.name != "reversed"
     }
 
-    /// Returns whether one of the loan's `events` reverses this one.
-    pub fn is_reversed(&self, events: &[Self]) -> bool {
-        // A reversal without an explicit id gets the bitwise complement of the event's id.
-        let reversal_ids = [build_loan_event_reversal(self.id).0, !self.id];
-        events.iter().any(|event| reversal_ids.contains(&event.id))
+    /// Returns the change in the bank's outstanding principal.
+    pub fn principal_change(&self) -> i128 {
+        let is_principal = |account| i128::from(fen_ledger::control_role(account) == Some("principal"));
+        let change = |posting: &Transfer| {
+            let sign = is_principal(posting.debit_account_id) - is_principal(posting.credit_account_id);
+            sign * i128::try_from(posting.amount.get()).unwrap_or(i128::MAX)
+        };
+        self.postings.iter().map(change).sum()
     }
 
     /// Returns the amount that moved between a customer and the bank, in either direction.
@@ -69,12 +108,8 @@ impl PostedLoanEvent {
 /// postings, so for such loans the series starts today.
 pub fn daily_outstanding_principal(loan: &LoanResponse, events: &[PostedLoanEvent]) -> Vec<(String, i128)> {
     let mut days: BTreeMap<String, i128> = BTreeMap::new();
-    for posting in events.iter().flat_map(|event| &event.postings) {
-        let day = loan_statement_date(posting).map_or_else(String::new, |day| day.to_string());
-        let is_principal = |account| fen_ledger::control_role(account) == Some("principal");
-        let minor = i128::try_from(posting.amount.get()).unwrap_or(i128::MAX);
-        *days.entry(day).or_default() += i128::from(is_principal(posting.debit_account_id)) * minor
-            - i128::from(is_principal(posting.credit_account_id)) * minor;
+    for event in events.iter().filter(|event| !event.postings.is_empty()) {
+        *days.entry(event.value_date.clone()).or_default() += event.principal_change();
     }
     let mut sum = 0;
     let past = days.into_iter().map(|(day, change)| {

@@ -7,7 +7,7 @@ use crate::input::{field_error, payer_account_id};
 use crate::order::{CommandError, CommandOutcome, submit_loan_event};
 use fen_book::loan::order::{ALL_AMOUNTS_DUE, LoanAction, LoanOperation};
 use fen_book::{Amount, BusinessDate};
-use fen_connection::{Connection, ConnectionError, ErrorCause, ErrorCode};
+use fen_connection::{Connection, ConnectionError, ErrorCause};
 use fen_ledger::statement::LINES_MAX;
 use fen_ledger::{Direction, LoanNumber};
 use fen_terms::Day;
@@ -84,16 +84,11 @@ impl Repayment {
                 Ok(payoff
                     .saturating_sub(preview.loans.first().map_or(0, |loan| loan.overpaid.0.unsigned_abs())))
             }
-            Err(error)
-                if error.code() == ErrorCode::ApprovalRequired
-                    || error.cause() == Some(&ErrorCause::SpansShards) =>
-            {
-                Err(field_error(
-                    "amount",
-                    "cannot be determined for a past date without a preview: specify it",
-                )
-                .into())
-            }
+            Err(error) if error.cause() == Some(&ErrorCause::SpansShards) => Err(field_error(
+                "amount",
+                "cannot be determined for a past date without a preview: specify it",
+            )
+            .into()),
             Err(error) => Err(error.into()),
         }
     }

@@ -3,13 +3,18 @@
 //!
 //! **Invariant.** Only what the borrower has paid is called paid.
 
+use crate::formatting::format_id;
+use crate::language::localize_term;
 use crate::loan::{InstalmentView, LoanResponse};
+use fen_book::clearing::is_clearing;
 use fen_book::microfinance::CASH_ACCOUNT_CODE;
 use fen_book::payment_files::{BatchEntry, Instruction};
 use fen_book::{Account, BusinessDate, Transfer, TransferFlags, TransferId};
 use fen_connection::{Connection, ConnectionError};
 use fen_ledger::search::Bounds;
-use fen_ledger::{EntryKind, Period, TransferSearch};
+use fen_ledger::{EntryKind, Period, StatementLine, TransferSearch};
+use fen_messages::labels::DocumentLabels;
+use fen_messages::{Language, fill};
 use fen_payments::ids::{FileIds, INITIATING_PARTY};
 use fen_payments::item::PaymentItem;
 use fen_payments::standing::message_id_of_day;
@@ -102,13 +107,44 @@ pub fn missed_standing_payments(
     Ok(missed)
 }
 
-/// Returns `cash deposit` or `cash withdrawal` for a payment between a customer and the cash among the bank's `own` accounts.
-pub fn cash_movement(transfer: &Transfer, own: &[Account]) -> Option<&'static str> {
-    let is_payment = EntryKind::of(transfer) == EntryKind::Payment && transfer.flags == TransferFlags::NONE;
+/// Describes what an entry is, for pages and documents, unless it is an ordinary payment. `own` has the bank's accounts,
+/// which include its cash.
+pub fn describe_entry(language: Language, transfer: &Transfer, own: &[Account]) -> Option<String> {
+    let (term, subject) = (|name| localize_term(language, name), format_id(transfer.user_data_128));
     let code = |id| own.iter().find(|account| account.id == id).map(|account| account.code.get());
-    match (code(transfer.debit_account_id), code(transfer.credit_account_id)) {
-        (Some(CASH_ACCOUNT_CODE), None) if is_payment => Some("cash deposit"),
-        (None, Some(CASH_ACCOUNT_CODE)) if is_payment => Some("cash withdrawal"),
-        _ => None,
+    Some(match EntryKind::of(transfer) {
+        EntryKind::Loan(event) if transfer.user_data_128 != 0 => {
+            fill!(DocumentLabels::of(language).loan_of, loan = subject, event = term(event))
+        }
+        EntryKind::Interbank(name) => format!("{} {subject}", term(name)),
+        EntryKind::Receivable(name) => format!("{} {subject}: {}", term("receivable"), term(name)),
+        EntryKind::Loan(name)
+        | EntryKind::Automatic(name)
+        | EntryKind::Card(name)
+        | EntryKind::Accounting(name) => term(name),
+        EntryKind::Reversal => term("reversed"),
+        EntryKind::Refund => term("refund"),
+        EntryKind::Payment if transfer.flags != TransferFlags::NONE => return None,
+        EntryKind::Payment => match (code(transfer.debit_account_id), code(transfer.credit_account_id)) {
+            (Some(CASH_ACCOUNT_CODE), None) => term("cash deposit"),
+            (None, Some(CASH_ACCOUNT_CODE)) => term("cash withdrawal"),
+            _ => return None,
+        },
+    })
+}
+
+/// Replaces the clearing account, which the payer's shard has in a reservation for another shard's customer, with the
+/// payee. It stays if the payee's shard does not respond.
+pub fn name_remote_payees(books: &dyn Connection, lines: &mut [StatementLine]) {
+    let transfers = lines.iter_mut().map(|line| &mut line.transfer);
+    let masked: Vec<_> = transfers.filter(|sent| is_clearing(sent.credit_account_id)).collect();
+    let Some(payer) = masked.first().map(|sent| sent.debit_account_id) else { return };
+    let ids: Vec<_> =
+        masked.iter().map(|sent| if sent.pending_id.is_zero() { sent.id } else { sent.pending_id }).collect();
+    for (found, sent) in
+        books.available_transfers(&ids, Some(payer)).unwrap_or_default().into_iter().zip(masked)
+    {
+        let found = found.filter(|found| found.debit_account_id == sent.debit_account_id);
+        sent.credit_account_id = found.map_or(sent.credit_account_id, |found| found.credit_account_id);
     }
 }

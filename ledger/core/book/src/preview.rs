@@ -32,6 +32,15 @@ pub struct Preview<L = LoanView> {
     pub accounts: Vec<Account>,
     /// The loans of its events, as they would be afterwards, in the order of their ids.
     pub loans: Vec<L>,
+    /// Whether the command would first wait for a second person's approval. Only a cluster has approvals.
+    pub needs_approval: bool,
+}
+
+/// The state of a book from which [`Book::effects_since`] counts.
+#[derive(Clone, Copy)]
+pub struct PreviewStart {
+    first_record: u64,
+    account_count: usize,
 }
 
 /// Returns a loan of a book in the form that the caller of a preview wants.
@@ -54,12 +63,27 @@ impl Book {
         let start = now.get().saturating_sub(count).max(self.clock.get());
         // The reservations that time has ended are no effect of the command.
         self.apply(&Command::Pulse, Timestamp::new(start), prefetch);
-        let first = self.journal_tail.next_number().get();
-        let account_count = self.accounts.len();
-        let end = Timestamp::new(start.saturating_add(count));
+        let (before, end) = (self.preview_start(), Timestamp::new(start.saturating_add(count)));
         let reply = self.apply(command, end, prefetch);
         // A reservation that expires during the command is released before the next one, or before a query.
         self.apply(&Command::Pulse, end, prefetch);
+        Preview { reply, ..self.effects_since(before, command, read_loan) }
+    }
+
+    /// Returns the start of a preview on this book.
+    pub fn preview_start(&self) -> PreviewStart {
+        let first_record = self.journal_tail.next_number().get();
+        PreviewStart { first_record, account_count: self.accounts.len() }
+    }
+
+    /// Returns the effects of a command, or of this book's sides of it, without a reply.
+    pub fn effects_since<L>(
+        &self,
+        start: PreviewStart,
+        command: &Command<'_>,
+        read_loan: ReadLoan<L>,
+    ) -> Preview<L> {
+        let PreviewStart { first_record: first, account_count } = start;
         let numbers = (first..self.journal_tail.next_number().get()).map(RecordNumber::new);
         let records = numbers.filter_map(|number| self.tail_record(number).copied());
         let (postings, others): (Vec<Transfer>, Vec<Transfer>) =
@@ -78,10 +102,11 @@ impl Book {
         };
         let loan_ids: BTreeSet<_> = loan_events.iter().filter_map(loan_of).collect();
         Preview {
-            reply,
+            reply: Reply::Done,
             postings,
             accounts: account_ids.into_iter().filter_map(|id| self.account(id)).collect(),
-            loans: loan_ids.into_iter().filter_map(|id| read_loan(&self, id)).collect(),
+            loans: loan_ids.into_iter().filter_map(|id| read_loan(self, id)).collect(),
+            needs_approval: false,
         }
     }
 

@@ -45,7 +45,7 @@ impl LedgerWithPaymentFiles {
 
     /// Returns the interface for operations on the payment files.
     pub(crate) fn payment_files(&self) -> files::PaymentFiles<'_> {
-        files::PaymentFiles::new(&*self.ledger, &self.directory).with_customers(Some(self.customers.clone()))
+        files::PaymentFiles::new(&*self.ledger, &self.directory, Some(self.customers.clone()))
     }
 }
 

@@ -56,7 +56,7 @@ impl TextErasure {
         let list = Self::list(data);
         let own = list.read().map_err(file_failure(data))?;
         let customers = Arc::new(CustomerStore::new(data.join(CUSTOMER_FILE_DIR), 0));
-        let files = PaymentFiles::new(ledger, list.0.clone()).with_customers(Some(customers));
+        let files = PaymentFiles::new(ledger, list.0.clone(), Some(customers));
         let erase = || -> Result<usize, PaymentFilesError> {
             let stored = files.list_files()?.into_iter();
             let entries: BTreeMap<_, _> = stored.map(|entry| (file_id(&entry.file), entry)).collect();

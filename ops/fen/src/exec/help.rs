@@ -107,6 +107,7 @@ Loans (fields in the line, or several events in "events"; optional fields are in
   lookup_loans_to_watch: those that are past due, or restructured and watched
   get_account_loans: account_id
   quote_loan: loan_id, on
+  lookup_loan_history: ids of loans
   preview_reschedule: loan_id, effective_on, and the fields of reschedule
   day_end: through, which must not be after today
 
@@ -114,6 +115,7 @@ Takings loans, guarantees, collateral and groups:
 <microfinance>
   lookup_takings_loans, lookup_loan_security: ids of loans
   get_account_takings_loans, get_account_security: account_id
+  lookup_cover_policy: ids of products
 
 Deposits:
   put_deposit_product: id, ledger, terms as in `fen interest`, dormant_after_months, charges {opening, monthly, payment, free_payments, overdraft_day,

@@ -26,6 +26,23 @@ fn to_debug_reply<T: std::fmt::Debug>(result: Result<T, ClientError>) -> Option<
     Some(result.map(|response| format!("{response:?}")))
 }
 
+/// Builds a standing instruction that starts years in the future.
+pub(super) fn future_instruction(subject: RequestTargets) -> Instruction {
+    Instruction {
+        name: format!("lease-{}", subject.ledger),
+        debit_account_id: AccountId::new(subject.account(1).into()),
+        credit_account_id: AccountId::new(subject.account(2).into()),
+        loan_id: LoanNumber::ZERO,
+        amount: Some(Amount::new(1)),
+        ledger: LedgerCode::new(subject.ledger),
+        first_on: BusinessDate::new(40_000),
+        every: fen_terms::Period { unit: PeriodUnit::Month, every: 1 },
+        last_on: None,
+        given_by: String::new(),
+        cancelled_by: String::new(),
+    }
+}
+
 /// Builds a file that awaits approval, with none of its items executed.
 pub(super) fn pending_file(subject: RequestTargets) -> BatchOperation {
     BatchOperation::Enter(Box::new(BatchFile {
@@ -100,18 +117,14 @@ async fn file_call(client: &Client, operation: Operation, subject: RequestTarget
             // The instruction has no payment days, so the ledger rejects it.
             let instruction = Instruction {
                 name: format!("rent-{}", subject.first_unused_id),
-                debit_account_id: AccountId::new(subject.account(1).into()),
-                credit_account_id: AccountId::new(subject.account(2).into()),
-                loan_id: LoanNumber::ZERO,
-                amount: Some(Amount::new(1)),
-                ledger: LedgerCode::new(subject.ledger),
-                first_on: BusinessDate::new(40_000),
-                every: fen_terms::Period { unit: PeriodUnit::Month, every: 1 },
                 last_on: Some(BusinessDate::new(39_999)),
-                given_by: String::new(),
-                cancelled_by: String::new(),
+                ..future_instruction(subject)
             };
             client.submit_payment_file_command(&BatchOperation::Instruct(Box::new(instruction))).await
+        }
+        Op::CancelInstruction => {
+            let name = future_instruction(subject).name;
+            client.submit_payment_file_command(&BatchOperation::Withdraw { name, by }).await
         }
         _other_group => return None,
     })

@@ -5,6 +5,9 @@ use super::super::bank::{CNY, PRODUCT, customer_account_id};
 
 use fen_access::Operation;
 
+/// The reference of a hold on each first account. The console proposes only what its preview accepts.
+pub(super) const PLACED_HOLD: u64 = 7;
+
 /// The subject of a request: accounts, a loan, a product and a reservation in one currency.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct RequestTargets {
@@ -195,7 +198,7 @@ fn account_request(operation: Operation, subject: RequestTargets) -> Option<Oper
             .form(subject, form("hold"), &format!("amount=0.01&reference={id}")),
         Op::Release => on_account("release", &format!(",\"reference\":\"{id}\""))
             .command(&format!("hold release {first} --reference {id}"))
-            .form(subject, form("release"), &format!("reference={id}")),
+            .form(subject, form("release"), &format!("reference={PLACED_HOLD}")),
         Op::WithdrawConsent => on_account("withdraw_consent", ",\"consent\":\"3\""),
         Op::ValueTransfer => {
             let transfer = subject.transfer();
@@ -424,6 +427,7 @@ pub(super) fn request_for(operation: Operation, subject: RequestTargets) -> Oper
         | Op::KeepTexts
         | Op::EraseTexts
         | Op::Instruct
+        | Op::CancelInstruction
         | Op::Found
         | Op::Restart
         | Op::Diagnose

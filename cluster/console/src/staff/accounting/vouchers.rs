@@ -57,7 +57,7 @@ pub(super) async fn vouchers_page(session: Session) -> PageResult {
             } }))
         }
         h2 { (strings.posted_vouchers) }
-        (show::render_period_form(&session, Some((first, last))))
+        (show::render_period_form(&session, Some((first, last)), &html! {}))
         div #vouchers data-live=[refresh] { (render_posted_vouchers(&session, &posted, &accounts)) }
     };
     Ok(layout::page(&session, strings.vouchers, &body))

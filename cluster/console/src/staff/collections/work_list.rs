@@ -27,14 +27,8 @@ const WORK_LIST_URL_PATH: &str = "/console/collections";
 /// The number of loans on a page, and the most that one form can remind.
 const LOANS_PER_PAGE: u32 = 25;
 
-/// The selectable ranges of days past due, with their first and last day.
-const DAYS_PAST_DUE_RANGES: [(&str, u32, Option<u32>); 5] = [
-    ("1-30", 1, Some(30)),
-    ("31-60", 31, Some(60)),
-    ("61-90", 61, Some(90)),
-    ("31+", 31, None),
-    ("91+", 91, None),
-];
+/// The selectable ranges of days past due.
+const DAYS_PAST_DUE_RANGES: [&str; 5] = ["1-30", "31-60", "61-90", "31+", "91+"];
 
 /// The selectable numbers of days to look ahead. The first is the default.
 const DAYS_AHEAD_CHOICES: [u32; 4] = [7, 1, 14, 30];
@@ -62,8 +56,8 @@ async fn load(session: &Session) -> Result<WorkList, Error> {
         return session.query_ledger(move |books| collections::loans_due_soon(books, request)).await;
     }
     let is_written_off = session.parameter("view") == "written-off";
-    let range = DAYS_PAST_DUE_RANGES.into_iter().find(|(name, _, _)| *name == session.parameter("range"));
-    let (_, days_past_due_min, days_past_due_max) = range.unwrap_or(("", u32::from(!is_written_off), None));
+    let range = loan_filter::parse_days_range(session.parameter("range"));
+    let (days_past_due_min, days_past_due_max) = range.unwrap_or((u32::from(!is_written_off), None));
     let sort = if session.parameter("sort") == "amount" {
         WorkListSortOrder::Amount
     } else {
@@ -135,7 +129,11 @@ fn render_work_list_filters(session: &Session) -> Html {
         return layout::render_select(strings.days_ahead, "days", &days, session.parameter("days"));
     }
     let mut ranges = vec![(String::new(), strings.all.to_owned())];
-    ranges.extend(DAYS_PAST_DUE_RANGES.map(|(name, _, _)| (name.to_owned(), name.to_owned())));
+    let linked =
+        loan_filter::parse_days_range(session.parameter("range")).map(|_| session.parameter("range"));
+    let names =
+        DAYS_PAST_DUE_RANGES.into_iter().chain(linked.filter(|name| !DAYS_PAST_DUE_RANGES.contains(name)));
+    ranges.extend(names.map(|name| (name.to_owned(), name.to_owned())));
     let orders = choices([("days", staff.days_past_due_column), ("amount", staff.principal_owed)]);
     html! {
         (layout::render_select(staff.days_past_due_column, "range", &ranges, session.parameter("range")))

@@ -203,7 +203,7 @@ fn send(books: &dyn Connection, form: &PostedForm, command: MicrofinanceForm) ->
     let (messages, account) = (MessageCatalog::current(), form.object_id("account_id").unwrap_or_default());
     let is_for_product = command == MicrofinanceForm::SetCoverPolicy;
     let ledger = if is_for_product { 0 } else { require_account(books, account, "")?.ledger.get() };
-    let action = parse_action(form, command, AccountId::new(account), ledger)?;
+    let action = parse_action(books, form, command, AccountId::new(account), ledger)?;
     let page = result_page_url(form, command, action.loan_id().unwrap_or_default());
     let outcome = change_agreement(books, account, None, AgreementAction::Microfinance(action))?;
     if let Some(status) = MicrofinanceStatus::from_name(&outcome.status) {

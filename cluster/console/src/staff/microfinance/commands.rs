@@ -6,10 +6,11 @@ use crate::i18n::MessageCatalog;
 use crate::named::Named;
 use crate::posted::PostedForm;
 use crate::session::Session;
-use crate::staff::fields;
+use crate::staff::picker::{pick_account, pick_accounts, pick_optional};
 use fen_access::Operation;
 use fen_book::microfinance::{CollateralKind, MicrofinanceAction, ProvisionCoverPolicy, TakingsTerms};
 use fen_book::{AccountId, Amount, LoanNumber, ProductNumber};
+use fen_connection::Connection;
 use fen_workflows::order::candidate_numbers_in_slot;
 
 /// The operations that have a form.
@@ -87,6 +88,7 @@ fn parse_disbursement(
 
 /// Returns the action on an account that a form describes. `ledger` is the account's currency.
 pub(super) fn parse_action(
+    books: &dyn Connection,
     form: &PostedForm,
     command: MicrofinanceForm,
     account: AccountId,
@@ -95,11 +97,10 @@ pub(super) fn parse_action(
     use MicrofinanceAction as Action;
     use MicrofinanceForm as Form;
     let (id, loan, item) = (form.id()?, || form.object_id("loan_id"), || form.object_id("collateral_id"));
-    let guarantor = || form.object_id("guarantor_account_id").map(AccountId::new);
-    let owner = || {
-        form.optional("owner_account_id", PostedForm::object_id)
-            .map(|owner| owner.map_or(account, AccountId::new))
-    };
+    let guarantor =
+        || pick_account(books, form, "guarantor_account_id", Some(ledger), &[]).map(|found| found.id);
+    let owner =
+        || pick_optional(books, form, "owner_account_id", ledger).map(|owner| owner.unwrap_or(account));
     let sum = || amount(form, "amount", ledger);
     Ok(match command {
         Form::Disburse => parse_disbursement(form, account, ledger)?,
@@ -129,7 +130,7 @@ pub(super) fn parse_action(
             collateral_id: item()?,
         },
         Form::SetLendingGroupMembers => {
-            Action::SetGroup { members: form.list("members", fields::parse_id, AccountId::new)? }
+            Action::SetGroup { members: pick_accounts(books, form, "members", ledger)? }
         }
         Form::SecureByGroupGuarantee => Action::SecureByGroup { loan_id: LoanNumber(loan()?) },
         Form::CallGroupGuarantee => Action::CallGroup { id, loan_id: LoanNumber(loan()?) },

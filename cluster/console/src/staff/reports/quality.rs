@@ -6,6 +6,7 @@ use super::{
 };
 use crate::charts::{self, Chart, Series};
 use crate::i18n::MessageCatalog;
+use crate::staff::loan_filter::LoanLinks;
 use crate::table::{Cell, render_table};
 use fen_book::collections::GroupBy;
 use fen_json::collections::{PortfolioQuality, QualityRow};
@@ -13,13 +14,18 @@ use fen_terms::shown::{count, currency, money};
 use maud::{Html, html};
 use std::collections::BTreeSet;
 
-pub(super) fn render(by: GroupBy, groups: &PortfolioQuality, history: &PortfolioQuality) -> Html {
+pub(super) fn render(
+    by: GroupBy,
+    groups: &PortfolioQuality,
+    history: &PortfolioQuality,
+    links: &LoanLinks,
+) -> Html {
     let strings = &MessageCatalog::current().reports;
     html! {
         @if groups.rows.is_empty() { p.quiet { (strings.no_data) } }
         @for ledger in report_ledger_codes(groups) {
             h2 { (currency(ledger)) }
-            (render_quality_by_group(by, groups, ledger))
+            (render_quality_by_group(by, groups, ledger, links))
             p.quiet { (strings.quality_help) }
             (render_trend_charts(history, ledger))
         }
@@ -38,18 +44,34 @@ pub(super) fn rows_by_date(report: &PortfolioQuality, ledger: u32) -> Vec<&Quali
     rows
 }
 
-pub(super) fn render_quality_by_group(by: GroupBy, report: &PortfolioQuality, ledger: u32) -> Html {
+pub(super) fn render_quality_by_group(
+    by: GroupBy,
+    report: &PortfolioQuality,
+    ledger: u32,
+    links: &LoanLinks,
+) -> Html {
     let (staff, strings) = (&MessageCatalog::current().staff_pages, &MessageCatalog::current().reports);
     let row = |row: &QualityRow| {
+        let links = links.with(by.name(), &row.group);
+        // No filter selects the loans without an officer or a branch.
+        let at_risk = |range, percent: &Option<String>| {
+            let range = if by == GroupBy::Total || !row.group.is_empty() { range } else { "" };
+            links.to_loans(range, format_optional_percent(percent.as_deref()))
+        };
+        let principal = Cell::amount(staff.principal_outstanding, money(ledger, row.principal.0));
         [
             Cell::text(
                 if by == GroupBy::Total { staff.portfolio } else { group_heading(by) },
                 group_name(by, &row.group),
             ),
             Cell::amount(staff.open_loans, count(row.loans.unsigned_abs())),
-            Cell::amount(staff.principal_outstanding, money(ledger, row.principal.0)),
-            Cell::number(strings.par_30, format_optional_percent(row.par_30_percent.as_deref())),
-            Cell::number(strings.par_90, format_optional_percent(row.par_90_percent.as_deref())),
+            if by == GroupBy::Product {
+                principal.link(&format!("/console/portfolio?product={}", row.group))
+            } else {
+                principal
+            },
+            Cell::number(strings.par_30, at_risk("31+", &row.par_30_percent)),
+            Cell::number(strings.par_90, at_risk("91+", &row.par_90_percent)),
             Cell::number(strings.collection_rate, format_optional_percent(row.collection_percent.as_deref())),
             Cell::amount(strings.disbursed_in_month, money(ledger, row.disbursed.0)),
             Cell::amount(strings.written_off_in_month, money(ledger, row.written_off.0)),

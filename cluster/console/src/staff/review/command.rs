@@ -17,6 +17,7 @@ use fen_terms::{Rate, RateBasis};
 use fen_workflows::formatting::format_reference;
 use fen_workflows::loan::LoanResponse;
 use maud::{Html, html};
+use std::collections::BTreeSet;
 
 /// One event of a command.
 pub(super) struct Event {
@@ -85,6 +86,13 @@ pub(in crate::staff) fn named_accounts(command: &Body) -> Vec<AccountId> {
         accounts.extend(changes.iter().map(|change| change.account_id));
     }
     accounts
+}
+
+/// Returns the loans that a command names.
+pub(in crate::staff) fn named_loans(command: &Body) -> BTreeSet<LoanNumber> {
+    let secured =
+        agreement_operations(command).into_iter().filter_map(|order| order.act.as_microfinance()?.loan_id());
+    loan_events(command).iter().map(|event| event.loan_id).chain(secured).collect()
 }
 
 /// Renders a line for each event of a command. It is empty for a kind of command that no form sends.

@@ -1,16 +1,15 @@
 //! Renders what a command would do, from the ledger's preview: postings, balances and schedules.
 
-use super::command::{agreement_operations, describe_events, find_loan, ledger_of, loan_events};
-use super::{Forecast, render_warning};
+use super::command::{agreement_operations, describe_events, find_loan, ledger_of, loan_events, named_loans};
+use super::render_warning;
 use crate::i18n::{MessageCatalog, fill};
 use crate::staff::loan_view::{load_loan, render_instalments};
 use crate::staff::{deposit_products, show};
 use crate::table::{Cell, render_table};
 use fen_book::agreement::command::AgreementAction;
-use fen_book::loan::order::{ALL_AMOUNTS_DUE, LoanAction, LoanOperation};
+use fen_book::loan::order::{ALL_AMOUNTS_DUE, LoanAction};
 use fen_book::{Account, AccountFlags, AccountId, LoanNumber, Transfer};
-use fen_connection::{Connection, Preview, report_query};
-use fen_json::loan_queries::ReschedulePreviewRequest;
+use fen_connection::{Connection, Preview};
 use fen_ledger::Body;
 use fen_terms::shown::{currency, money};
 use fen_workflows::formatting::{format_balance, parse_id};
@@ -27,35 +26,12 @@ fn format_balance_in_currency(account: &Account) -> String {
     format!("{} {}", format_balance(account), currency(account.ledger.get()))
 }
 
-/// Renders the effects that a confirmation is bound to.
-pub(super) fn render_effects(books: &dyn Connection, command: &Body, forecast: &Forecast) -> Html {
-    let strings = &MessageCatalog::current().customer_pages;
-    match forecast {
-        Forecast::Preview(preview) => render_preview(books, command, preview),
-        Forecast::SpansShards => html! { p.message.careful { (strings.no_preview_across_shards) } },
-        Forecast::NeedsApproval => {
-            html! { p.message.careful { (strings.will_need_approval) } (render_loans(books, command)) }
-        }
-    }
-}
-
-/// Renders a command's loans without a preview: what each owes, or what a rescheduling would leave, which a query tells.
-pub(super) fn render_loans(books: &dyn Connection, command: &Body) -> Html {
-    let reschedule = |event: &LoanOperation| {
-        let LoanAction::Reschedule(change) = event.act else { return None };
-        let effective_on = event.effective_on.day().filter(|_| !event.effective_on.is_zero());
-        let request = ReschedulePreviewRequest { loan_id: event.loan_id, effective_on, change };
-        books.run_report(report_query::LoanPreview(request)).ok()?.pop()??.loan
+/// Renders the effects that a confirmation is bound to. Without a preview, these are what the command's loans owe.
+pub(super) fn render_effects(books: &dyn Connection, command: &Body, preview: Option<&Preview>) -> Html {
+    let Some(preview) = preview else {
+        let loans = named_loans(command).into_iter().filter_map(|loan| load_loan(books, loan.get()).ok()?);
+        return html! { @for view in loans { (view.render_amounts_owed()) } };
     };
-    html! {
-        @for event in &loan_events(command) {
-            @if let Some(loan) = reschedule(event) { (render_loan_change(books, &loan)) }
-            @else if let Ok(Some(view)) = load_loan(books, event.loan_id.get()) { (view.render_amounts_owed()) }
-        }
-    }
-}
-
-fn render_preview(books: &dyn Connection, command: &Body, preview: &Preview) -> Html {
     let staff = &MessageCatalog::current().staff_pages;
     let row = |posting: &Transfer| {
         [
@@ -125,10 +101,9 @@ fn render_loan_change(books: &dyn Connection, after: &LoanResponse) -> Html {
 }
 
 /// Renders the balances of the accounts, and warnings about anything unusual.
-pub(super) fn render_context(books: &dyn Connection, command: &Body, forecast: &Forecast) -> Html {
+pub(super) fn render_context(books: &dyn Connection, command: &Body, preview: Option<&Preview>) -> Html {
     let staff = &MessageCatalog::current().staff_pages;
-    let afterwards: &[Account] =
-        if let Forecast::Preview(preview) = forecast { &preview.accounts } else { &[] };
+    let afterwards: &[Account] = preview.map_or_default(|preview| &preview.accounts[..]);
     let named = describe_events(books, command).into_iter().flat_map(|event| event.accounts);
     let changed = afterwards.iter().filter(|account| is_customer_account(account)).map(|account| account.id);
     let ids: Vec<AccountId> = named.chain(changed).collect::<BTreeSet<_>>().into_iter().collect();

@@ -4,9 +4,11 @@ use super::models::ModelReport;
 use crate::agreement_reply::{AgreementsResponse, DepositProductResponse, DepositResponse};
 use crate::collections::{CollectionCase, PortfolioQuality, RollRates, VintageCurves, WorkList};
 use crate::decisions::DecisionResponse;
-use crate::loan_queries::{LoanPreviewResponse, LoanQuoteResponse};
+use crate::loan_queries::{LoanEventsResponse, LoanPreviewResponse, LoanQuoteResponse};
 use crate::loan_reply::{LoanResponse, LoanSummary};
-use crate::microfinance::{AccountSecurityResponse, LoanSecurityResponse, TakingsLoanResponse};
+use crate::microfinance::{
+    AccountSecurityResponse, CoverPolicyResponse, LoanSecurityResponse, TakingsLoanResponse,
+};
 use crate::receivables::ReceivableResponse;
 use fen_ledger::ProductNumber;
 
@@ -46,7 +48,7 @@ owners! {
         |result| result.account_id.parse().ok().map(ReportOwner::Account);
     LoanPreviewResponse, LoanQuoteResponse, LoanResponse, LoanSummary:
         |loan| loan.product_id.parse().ok().map(ReportOwner::LoanProduct);
-    CollectionCase, LoanSecurityResponse, TakingsLoanResponse:
+    CollectionCase, CoverPolicyResponse, LoanEventsResponse, LoanSecurityResponse, TakingsLoanResponse:
         |loan| Some(ReportOwner::LoanProduct(ProductNumber(loan.product_id.0)));
     PortfolioQuality, RollRates, VintageCurves, WorkList: |_| None;
 }

@@ -20,16 +20,18 @@ use crate::collections::{
 use crate::decisions::DecisionResponse;
 use crate::line::{open_line, read_ids};
 use crate::loan_queries::{
-    LoanPreviewResponse, LoanQuoteResponse, PayoffQuoteRequest, ReschedulePreviewRequest,
+    LoanEventsResponse, LoanPreviewResponse, LoanQuoteResponse, PayoffQuoteRequest, ReschedulePreviewRequest,
 };
 use crate::loan_reply::{LoanResponse, LoanSummary};
-use crate::microfinance::{AccountSecurityResponse, LoanSecurityResponse, TakingsLoanResponse};
+use crate::microfinance::{
+    AccountSecurityResponse, CoverPolicyResponse, LoanSecurityResponse, TakingsLoanResponse,
+};
 use crate::read::{NoFields, Object};
 use crate::receivables::ReceivableResponse;
 use crate::report_request::{ReportParameters, ReportRequest};
 use crate::values::Id;
 use crate::{FieldError, FieldPath, parse};
-use fen_book::{AccountId, Book, LoanNumber};
+use fen_book::{AccountId, Book, LoanNumber, ProductNumber};
 use schemars::{JsonSchema, Schema, SchemaGenerator};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
@@ -264,6 +266,10 @@ reports! {
     "lookup_loans" "/v1/loans/{what}" Loan
     Loans(ids: Vec<LoanNumber>) -> LoanResponse, MERGE_BY_ID, |book| ids.iter().map(|id| LoanResponse::from_book(book, *id)).collect();
 
+    /// Every event of each loan, including those without postings, such as repricings and moved due dates.
+    "lookup_loan_history" "/v1/loan-history/{id}" Loan
+    LoanEvents(ids: Vec<LoanNumber>) -> LoanEventsResponse, MERGE_BY_ID, |book| ids.iter().map(|id| LoanEventsResponse::from_book(book, *id)).collect();
+
     /// The amount that settles a loan on the business date or a later date.
     "quote_loan" "/v1/loans/{what}/quote" Loan
     LoanQuote(request: PayoffQuoteRequest) -> LoanQuoteResponse, MERGE_BY_ID, |book| vec![request.compute_quote(book)];
@@ -300,6 +306,12 @@ reports! {
     "get_account_security" "/v1/accounts/{id}/security" Account
     AccountSecurity(account: AccountId) -> AccountSecurityResponse, MERGE_SINGLE_ACCOUNT_RESULT, |book| {
         convert_to_results(book.account_security(*account).as_slice())
+    };
+
+    /// The cover policy of each loan product that has one.
+    "lookup_cover_policy" "/v1/cover-policies/{id}" Product
+    CoverPolicies(ids: Vec<u128>) -> CoverPolicyResponse, MERGE_BY_ID, |book| {
+        lookup_each(ids, |id| Some((*id, book.cover_policy(ProductNumber(*id))?)))
     };
 
     /// Credit decisions.
@@ -487,7 +499,6 @@ impl ReportRequest for AccountId {
 mod tests {
     use super::*;
     use crate::reply::format_response;
-    use fen_book::{LoanNumber, ProductNumber};
 
     #[test]
     fn report_request_round_trips() {
@@ -501,6 +512,7 @@ mod tests {
             Report::Deposits(ids.clone()),
             Report::Rules(ids),
             Report::Loans(vec![LoanNumber(3)]),
+            Report::LoanEvents(vec![LoanNumber(3)]),
             Report::LoanQuote(PayoffQuoteRequest {
                 loan_id: LoanNumber(3),
                 settlement_date: fen_terms::Day::parse("2026-06-30"),
@@ -519,6 +531,7 @@ mod tests {
             Report::AccountTakingsLoans(AccountId::new(9)),
             Report::LoanSecurity(vec![LoanNumber(3)]),
             Report::AccountSecurity(AccountId::new(9)),
+            Report::CoverPolicies(vec![101]),
             Report::Decisions(vec![7]),
             Report::Models(()),
             Report::DepositProducts(()),

@@ -364,3 +364,7 @@ term-ED05 = 整批文件中的另一笔被拒绝
 term-RR09 = 贷款不存在
 term-cash-deposit = 现金存入
 term-cash-withdrawal = 现金支取
+term-cancel_instruction = 取消定期付款
+term-receivable = 应收账款
+term-paid-with-recourse = 追索支付
+term-pass_over = 跳过命令

@@ -22,8 +22,6 @@ use std::collections::{BTreeMap, BTreeSet};
 pub struct EraseRemittanceTextsResult {
     /// Whether there were any remittance texts to erase.
     pub had_texts: bool,
-    /// The places that still have the texts, each with the reason.
-    pub unerased_nodes: Vec<String>,
     /// What the bank must keep of an erased customer.
     pub retained: Option<RetainedPayments>,
 }
@@ -44,7 +42,7 @@ impl EraseRemittanceTextsResult {
     /// # Errors
     /// Returns an error if the customer file rejects the erasure or does not respond.
     pub fn erase_record(
-        mut self,
+        self,
         file: &dyn CustomerFile,
         customer: u64,
     ) -> Result<Vec<String>, ConnectionError> {
@@ -52,10 +50,12 @@ impl EraseRemittanceTextsResult {
             Err(ConnectionError::Rejected(rejected))
                 if self.had_texts
                     && rejected.code == ErrorCode::InvalidRequest
-                    && file.lookup_details(customer)?.is_none() => {}
-            lagging_nodes => self.unerased_nodes.extend(lagging_nodes?),
+                    && file.lookup_details(customer)?.is_none() =>
+            {
+                Ok(Vec::new())
+            }
+            lagging_nodes => lagging_nodes,
         }
-        Ok(self.unerased_nodes)
     }
 }
 
@@ -126,8 +126,7 @@ impl PaymentFiles<'_> {
 
     /// The first step of erasing a customer: other payers' descriptions that name the customer, and
     /// [`Self::erase_texts_of_customer`]. It does nothing for one who has obligations and no readable record. The record is
-    /// erased last, so that an interrupted erasure can be repeated. If the caller has no right to change payment files, the
-    /// result names them as not erased.
+    /// erased last, so that an interrupted erasure can be repeated.
     ///
     /// # Errors
     /// Same as [`Self::erase_texts_of_customer`].
@@ -138,14 +137,7 @@ impl PaymentFiles<'_> {
             return Ok(EraseRemittanceTextsResult::default());
         }
         let retained = self.erase_mentions(customer, &accounts)?;
-        let erased = match self.erase_texts_of_customer(customer) {
-            Err(error) if error.is_permission_denied() => EraseRemittanceTextsResult {
-                unerased_nodes: vec![format!("payment files and standing instructions: {error}")],
-                ..EraseRemittanceTextsResult::default()
-            },
-            result => result?,
-        };
-        Ok(EraseRemittanceTextsResult { retained, ..erased })
+        Ok(EraseRemittanceTextsResult { retained, ..self.erase_texts_of_customer(customer)? })
     }
 
     /// Erases the descriptions of a customer's receipts that name the customer. Returns the payments that must be kept,

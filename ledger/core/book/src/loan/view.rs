@@ -123,6 +123,17 @@ pub struct LoanView {
     pub effects: Vec<(EventId, LoanEventEffect)>,
 }
 
+/// An operation in a loan's history. Day-end applies some itself, such as a repricing.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct AppliedLoanEvent {
+    /// The operation, with its defaults filled in.
+    pub operation: super::order::LoanOperation,
+    /// When it was applied.
+    pub timestamp: crate::Timestamp,
+    /// Whether a later operation has reversed it.
+    pub is_reversed: bool,
+}
+
 impl LoanView {
     /// Returns the interest that was paid for future days, which an early settlement refunds.
     pub fn interest_paid_in_advance(&self) -> Money {

@@ -102,6 +102,8 @@ pub enum InstructionFilter {
     All,
     /// The instructions due on the most recently started day.
     OfDay,
+    /// The instructions that an account pays.
+    OfPayer(AccountId),
 }
 
 /// The selected instructions, with the dates that day-end needs.
@@ -144,8 +146,10 @@ impl StandingInstructions {
     /// Returns the selected instructions whose names sort after `name`, in name order.
     pub fn after(&self, name: &str, filter: InstructionFilter) -> impl Iterator<Item = &Instruction> {
         let existing = self.by_name.range((Bound::Excluded(name.to_owned()), Bound::Unbounded));
-        existing.map(|(_, existing)| existing).filter(move |existing| {
-            filter == InstructionFilter::All || existing.is_due_on(self.started_through)
+        existing.map(|(_, existing)| existing).filter(move |existing| match filter {
+            InstructionFilter::All => true,
+            InstructionFilter::OfDay => existing.is_due_on(self.started_through),
+            InstructionFilter::OfPayer(account) => existing.debit_account_id == account,
         })
     }
 

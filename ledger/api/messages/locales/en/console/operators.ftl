@@ -99,4 +99,5 @@ console-operators-events-restricted = Only operators and auditors can view event
 console-operators-readiness = Readiness
 console-operators-ready = The cluster is fit for production.
 console-operators-not-ready = The cluster is not fit for production yet.
-console-operators-remedy = Remedy
+console-operators-directory = directory
+console-operators-shard-number = shard { $group }

@@ -138,3 +138,4 @@ console-servicing-figure = Figure
 console-servicing-old-system = Old system
 console-servicing-likely-cause = Likely cause
 console-servicing-overdue-since = overdue since
+console-servicing-cover-policy = Cover policy

@@ -14,7 +14,7 @@ console-staff-calculator = Schedule calculator
 
 ## Search.
 
-console-staff-search-help = Enter any part of a name, identity number or telephone number; a customer, account, loan or transfer number, a reference, or the message id of a payment file; or text from a payer: a name, an IBAN or a purpose.
+console-staff-search-help = Enter any part of a name; a customer, identity or telephone number or its last four digits, which can follow a name; a whole account, loan or transfer number or reference; the message id of a payment file, or text in it. To find a purpose or a part of a reference, search the account's statement.
 console-staff-results-for = Search: { $text }
 console-staff-search-is-incomplete = The search is incomplete, because these shards are unavailable: { $shards }
 console-staff-no-results = No results. Try fewer words, or the whole number.
@@ -74,7 +74,7 @@ console-staff-change-limit = Change the overdraft limit
 console-staff-change-limit-help = Enter 0 to remove the limit. The change may require a second user's approval.
 console-staff-spending-rule = Spending rule
 console-staff-rule-help = Restricts how the funds may be spent. An empty field sets no limit. Changing the rule resets its counters to 0.
-console-staff-payees = Payees: account numbers
+console-staff-payees = Payees: names or account numbers, separated by commas
 console-staff-payee-codes = Payees: account codes
 console-staff-payment-max = Limit per payment
 console-staff-day-max = Limit per day
@@ -133,7 +133,6 @@ console-staff-payment-reversed = Reversed: paid { $formatted_amount } back from 
 console-staff-reversed-by = Reversed by
 console-staff-already-processed = This was already processed and was not repeated.
 console-staff-details-not-saved = This submission did not save the customer's details. Check them on the customer's page.
-console-staff-receivable = Receivable
 
 ## Loans.
 
@@ -457,7 +456,6 @@ console-staff-name-in-file = Name in the file
 console-staff-payee-names-differ = These payees are not the holders of the accounts that the file credits. Payments follow the account number.
 console-staff-payee-names-unchecked = The payees' names could not be compared with the account holders.
 console-staff-payee-names-partial = Only the names of the first { $payees_max } payees were compared with the account holders.
-console-staff-reversal = Reversal
 console-staff-invalid-percent = Invalid percentage: enter a number from 0 to 10,000, such as 7.2.
 console-staff-proposal-rejected = Proposal { $id } was approved, but the ledger rejected it. { $reason }
 console-staff-roles = Roles
@@ -471,3 +469,6 @@ console-staff-register-product = Register the product
 console-staff-register-product-help = A loan product's terms are a TOML file. One with the id of an existing product is its next version.
 console-staff-product-registered = The product is registered.
 console-staff-execute-due = Execute the standing instructions and files that are due
+console-staff-entry-search = Purpose or reference contains
+console-staff-entry-search-cut = Only the newest { $count } entries of the period were searched. Choose an earlier period for the others.
+console-staff-released-by = { $requester }, released by { $approver }

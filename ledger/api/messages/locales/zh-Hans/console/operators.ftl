@@ -99,4 +99,5 @@ console-operators-events-restricted = 事件供运维人员和审计员查看。
 console-operators-readiness = 投产检查
 console-operators-ready = 集群已具备投产条件。
 console-operators-not-ready = 集群尚不具备投产条件。
-console-operators-remedy = 处理办法
+console-operators-directory = 集群目录
+console-operators-shard-number = 分片 { $group }

@@ -135,3 +135,4 @@ console-servicing-figure = 项目
 console-servicing-old-system = 原系统
 console-servicing-likely-cause = 可能原因
 console-servicing-overdue-since = 逾期起始日
+console-servicing-cover-policy = 担保抵减比例

@@ -14,7 +14,7 @@ console-staff-calculator = 还款计划计算器
 
 ## Search.
 
-console-staff-search-help = 输入姓名的任意部分、证件号码或电话；或客户号、账号、贷款号或转账号、参考号、付款文件的报文编号；或付款人写的文字：姓名、IBAN、用途。
+console-staff-search-help = 输入姓名的任意部分；客户号、证件号码、电话或其后四位（可与姓名同时输入）；完整的账号、贷款号、转账号或参考号；付款文件的报文编号或其中的文字。按用途或参考号的一部分查找，请在该账户的对账单中搜索。
 console-staff-results-for = 搜索：{ $text }
 console-staff-search-is-incomplete = 搜索结果不完整，以下分片不可用：{ $shards }
 console-staff-no-results = 没有结果。请减少关键词，或输入完整号码。
@@ -74,7 +74,7 @@ console-staff-change-limit = 更改透支额度
 console-staff-change-limit-help = 0 表示取消。可能需要第二人审批。
 console-staff-spending-rule = 用途限制
 console-staff-rule-help = 资金可以用于何处。留空表示不限制。修改后重新计数。
-console-staff-payees = 收款方：账号
+console-staff-payees = 收款方：姓名或账号（以逗号分隔）
 console-staff-payee-codes = 收款方：账户代码
 console-staff-payment-max = 单笔限额
 console-staff-day-max = 每日限额
@@ -133,7 +133,6 @@ console-staff-payment-reversed = 已冲正：{ $formatted_amount } 从 { $from }
 console-staff-reversed-by = 冲正交易
 console-staff-already-processed = 此操作先前已执行；没有重复执行。
 console-staff-details-not-saved = 本次提交未保存客户资料，请在客户页面核对。
-console-staff-receivable = 应收账款
 
 ## Loans.
 
@@ -457,7 +456,6 @@ console-staff-name-in-file = 文件中的户名
 console-staff-payee-names-differ = 以下收款人户名与收款账户的户名不符。付款以账号为准。
 console-staff-payee-names-unchecked = 未能核对收款人户名。
 console-staff-payee-names-partial = 仅核对了前 { $payees_max } 位收款人的户名。
-console-staff-reversal = 冲正
 console-staff-invalid-percent = 百分比无效：请输入 0 至 10,000 之间的数字，例如 7.2。
 console-staff-proposal-rejected = 申请 { $id } 已获批准，但被账本拒绝。{ $reason }
 console-staff-roles = 角色
@@ -471,3 +469,6 @@ console-staff-register-product = 登记产品
 console-staff-register-product-help = 贷款产品的条款是一个 TOML 文件。编号与现有产品相同的文件即为该产品的新版本。
 console-staff-product-registered = 产品已登记。
 console-staff-execute-due = 执行已到期的定期指令和付款文件
+console-staff-entry-search = 用途或参考号包含
+console-staff-entry-search-cut = 仅搜索了该期间最新的 { $count } 条记录。其余记录请选择更早的期间。
+console-staff-released-by = { $requester }（{ $approver } 审批）

@@ -220,7 +220,7 @@ macro_rules! with_agreement_rows {
         example: r#""account_id":1,"loan_id":100"#,
     }
     /// Closes a month or quarter to further value dates.
-    ClosePeriod "close_period" OperateCluster Never {
+    ClosePeriod "close_period" ClosePeriods Never {
         action: AgreementAction::ClosePeriod { .. } => 0,
         area: Periods, routing: AllShards,
         example: r#""through":"2026-01-31""#,

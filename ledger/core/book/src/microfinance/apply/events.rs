@@ -1,6 +1,7 @@
 //! Connects takings loans to the loan planner: finds their events, and plans and records a new one.
 
 use crate::loan::order::{ALL_AMOUNTS_DUE, LoanAction, LoanOperation};
+use crate::loan::view::AppliedLoanEvent;
 use crate::microfinance::register::TakingsLoanKey;
 use crate::microfinance::takings::{TakingsEvent, TakingsLoan};
 use crate::quantity::{AccountId, Timestamp};
@@ -38,6 +39,32 @@ impl Book {
     pub fn applied_loan_operation(&self, id: EventId) -> Option<(LoanOperation, Timestamp)> {
         let of_takings = || self.takings_event(id).map(|event| (event.operation.clone(), event.timestamp));
         self.loans.applied_operation(id, &self.accounts).or_else(of_takings)
+    }
+
+    /// Returns the product of a loan of any kind, and every operation that was applied to the loan, in order.
+    pub fn loan_events(&self, id: LoanNumber) -> Option<(ProductNumber, Vec<AppliedLoanEvent>)> {
+        if let Some(key) = self.served_takings_loan(id) {
+            let loan = self.microfinance.loan(key);
+            let applied = |TakingsEvent { operation, timestamp, is_reversed, .. }| AppliedLoanEvent {
+                operation,
+                timestamp,
+                is_reversed,
+            };
+            return Some((loan.product_id, loan.events.iter().cloned().map(applied).collect()));
+        }
+        let (register, slot) = (&self.loans.register, self.loans.register.slot_of(id)?);
+        let applied = |event| {
+            let record = register.events.record(event);
+            let (timestamp, is_reversed) = (record.timestamp, record.is_reversed != 0);
+            AppliedLoanEvent {
+                operation: register.operation_at(event, &self.accounts),
+                timestamp,
+                is_reversed,
+            }
+        };
+        let mut events: Vec<_> = register.event_slots(slot).map(applied).collect();
+        events.reverse();
+        Some((register.agreement(slot).product_id, events))
     }
 
     /// Returns the loan of any kind that an operation was applied to, unless it has moved to another shard.

@@ -361,6 +361,14 @@ impl Book {
         })
     }
 
+    /// Returns a product's cover policy, if it has one.
+    pub fn cover_policy(
+        &self,
+        product: crate::ProductNumber,
+    ) -> Option<crate::microfinance::ProvisionCoverPolicy> {
+        self.microfinance.provision_cover_policies.get(&product).copied()
+    }
+
     /// Returns the guarantees, the collateral and the group of an account, or `None` if it does not exist.
     pub fn account_security(&self, account_id: AccountId) -> Option<AccountSecurityView> {
         let (state, slot) = (&self.microfinance, self.accounts.slot_of(account_id)?);

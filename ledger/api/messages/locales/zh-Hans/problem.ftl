@@ -1,0 +1,31 @@
+# The problems of a cluster, by code. The English description and remedy are shown as their technical detail.
+
+problem-cannot_commit = 有分片或集群目录无法提交写入。请启动或恢复它的节点。
+problem-split_blocks_customers = 分片拆分正在阻塞被迁移客户的业务。请恢复相关节点，或取消拆分。
+problem-split_waiting = 分片拆分正在等待新分片的副本。请检查相关节点。
+problem-node_removed = 本节点已离开集群，所示状态已过时。请停止它，并改用其他节点。
+problem-node_rejected = 有节点的连接被其他节点拒绝。请按技术详情处理。
+problem-node_excluded = 有节点被拒绝连接，或其副本已停止、受阻，或磁盘无响应。请按技术详情处理。
+problem-node_unresponsive = 有节点没有响应。请启动它；如磁盘已损坏，请替换该节点。
+problem-replica_unreachable = 主导节点无法连接某个副本。请检查节点之间的网络。
+problem-partial_partition = 有节点与主导节点之间没有直接连接。请检查节点之间的网络。
+problem-quorum_at_risk = 再有一个节点故障，就会有分片停止服务。请先恢复故障节点。
+problem-replica_behind = 有副本落后超过 1,000 条日志。请检查该节点的磁盘和网络。
+problem-under_replicated = 有分片的副本少于应有的数量。请增加节点。
+problem-timestamps_ahead = 有分片的时间戳比时钟快一秒以上。请校准各节点的时钟。
+problem-clock_skew = 有节点的时钟偏差超过 250 毫秒。请校准时钟。
+problem-disk_low = 有节点的磁盘空间不足。请扩容，或归档旧的历史记录。
+problem-certificate_expiring = 有节点的证书已过期或即将过期。请更新证书。
+problem-quorum_in_one_zone = 一个可用区故障就会使某个分片停止服务。请把副本分散到各可用区。
+problem-not_restorable = 最近的备份已损坏，或日志归档不完整。请重新备份，并检查日志归档。
+problem-standby_behind = 本备用站点无法复制，或落后超过一分钟。请检查与主站点的连接。
+problem-standby_stalled = 本站点的备用站点报告了错误。请检查该备用站点。
+problem-site_fenced = 另一个站点已经接管。请改用该站点。
+problem-too_few_zones = 节点没有分布在至少三个可用区。请为每个节点设置可用区。
+problem-plaintext = 节点没有证书，通信未加密。请为节点签发证书。
+problem-roles_not_closed = 角色尚未强制执行，或仍有管理员。请把权限管理移交给安全员。
+problem-upgrade_unfinished = 有节点支持比集群更新的规则。请完成升级。
+problem-no_archive = 有节点没有日志归档。请配置日志归档。
+problem-no_backup = 最近两天没有经过校验的备份。请立即备份。
+problem-backup_unwatched = 没有节点能读取并检查最近的备份。请配置备份密钥。
+problem-no_suspense_account = 有币种缺少恢复分片所需的暂记账户。请开立该账户。
