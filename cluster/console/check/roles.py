@@ -138,7 +138,8 @@ def counter(bank: Bank) -> None:
 def lending(bank: Bank) -> None:
     with bank.task("loan_officer", "lends") as clerk:
         clerk.find(LI)
-        clerk.field("staff.product").select_option("1")
+        # The field is a text field until the list of products is calculated.
+        clerk.field("staff.product").evaluate("field => field.value = '1'")
         clerk.fill("staff.amount", "12,000.00")
         clerk.submit("staff.disburse")
     with bank.task("loan_officer", "takes a repayment from another customer") as clerk:

@@ -37,6 +37,7 @@ use fen_access::{Operation, Permission};
 use fen_book::command::kind;
 use fen_book::loan::order::LoanAction;
 use fen_book::payment_files::{BatchFile, BatchOperation};
+use fen_book::transfer::BACKDATED_ENTRY_CODE;
 use fen_book::voucher::{is_general_ledger_account, is_general_ledger_entry};
 use fen_book::{Account, Amount, LedgerCode, ProductNumber, Transfer};
 use zerocopy::{FromBytes, Immutable, KnownLayout};
@@ -73,7 +74,13 @@ pub fn operation_for_records(record_kind: u16, bytes: &[u8]) -> Operation {
             iter_packed_records(bytes).any(|account: Account| is_general_ledger_account(account.id))
         }
         kind::OPEN_ACCOUNTS | kind::SET_LIMITS | kind::END_CHAINS => false,
-        _transfers => iter_packed_records(bytes).any(|transfer: Transfer| is_general_ledger_entry(&transfer)),
+        _transfers => iter_packed_records(bytes).any(|transfer: Transfer| {
+            // The revaluation of a closed day is a backdated entry between the general ledger's own accounts.
+            let is_late_revaluation = transfer.code.get() == BACKDATED_ENTRY_CODE
+                && is_general_ledger_account(transfer.debit_account_id)
+                && is_general_ledger_account(transfer.credit_account_id);
+            is_late_revaluation || is_general_ledger_entry(&transfer)
+        }),
     };
     if is_voucher { Operation::PostVoucher } else { operation_for_record_kind(record_kind) }
 }
