@@ -147,6 +147,7 @@ def lending(bank: Bank) -> None:
         clerk.fill("staff.from_account", WANG)
         clerk.press("staff.repay")
         confirm_preview(clerk, "3,300.00")
+        expect(clerk.page.locator("#events tbody tr")).to_have_count(2)
     with bank.task("loan_officer", "lowers the rate") as clerk:
         clerk.choose("staff.reschedule")
         clerk.fill("staff.new_rate", "9")

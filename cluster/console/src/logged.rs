@@ -27,6 +27,8 @@ struct Phrase<'a> {
     text: &'a str,
     /// The English word before it, such as `account` before a number.
     follows: &'a str,
+    /// The brackets before it, if it is translated.
+    opening: &'a str,
     punctuation: &'a str,
 }
 
@@ -36,6 +38,7 @@ pub(crate) fn render_with(text: &str, render_number: impl Fn(&str, &str) -> Opti
     html! {
         @for (index, phrase) in phrases.iter().enumerate() {
             @if index > 0 { " " }
+            (phrase.opening)
             (render_number(phrase.follows, phrase.text).unwrap_or_else(|| html! { (phrase.text) })) (phrase.punctuation)
         }
         @if phrases.iter().any(|phrase| phrase.text == UNKNOWN) { (layout::render_detail(text)) }
@@ -76,7 +79,8 @@ fn translate(text: &str) -> Vec<Phrase<'_>> {
         let last = words[start - 1];
         let punctuation = &last[last.trim_end_matches(PUNCTUATION).len()..];
         if text != UNKNOWN || phrases.last().is_none_or(|before| before.text != UNKNOWN) {
-            phrases.push(Phrase { text, follows, punctuation });
+            let opening = if is_kept { "" } else { &word[..word.len() - bare.len()] };
+            phrases.push(Phrase { text, follows, opening, punctuation });
         }
     }
     phrases

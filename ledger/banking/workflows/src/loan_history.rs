@@ -2,6 +2,7 @@
 
 use crate::formatting::is_first_posting_of_loan_event;
 use crate::loan::LoanResponse;
+use fen_book::clearing::{Step, step_id};
 use fen_book::operations::WriteOperation;
 use fen_book::{LoanNumber, Transfer};
 use fen_connection::{Connection, ConnectionError, report_query};
@@ -62,7 +63,11 @@ pub fn group_postings_into_events(postings: Vec<Transfer>) -> Vec<PostedLoanEven
         let name = loan_statement_entry(&posting).unwrap_or_default();
         let day = loan_statement_date(&posting).map_or_else(String::new, |day| day.to_string());
         let is_same = |event: &PostedLoanEvent| {
-            !is_first_posting_of_loan_event(&posting) && event.name == name && event.value_date == day
+            // With an account on another shard, each further leg's id derives from that of the leg before it.
+            let is_next_leg =
+                event.postings.last().is_some_and(|last| step_id(last.id, Step::LoanLeg) == posting.id);
+            let is_first = is_first_posting_of_loan_event(&posting) && !is_next_leg;
+            !is_first && event.name == name && event.value_date == day
         };
         match events.last_mut().filter(|event| is_same(event)) {
             Some(event) => event.postings.push(posting),
