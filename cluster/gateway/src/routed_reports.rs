@@ -90,6 +90,9 @@ impl Gateway {
             Report::Loans(ids) if is_sharded => {
                 return self.fetch_documents_by_id(IdKind::Loan, ids, &Report::Loans, call).await;
             }
+            Report::LoanEvents(ids) if is_sharded => {
+                return self.fetch_documents_by_id(IdKind::Loan, ids, &Report::LoanEvents, call).await;
+            }
             Report::LoanQuote(request) if is_sharded => {
                 return self
                     .fetch_documents_by_id(IdKind::Loan, &[request.loan_id.get()], &|_| report.clone(), call)
@@ -125,12 +128,13 @@ impl Gateway {
                     .await?
             }
             // Every shard has all products and rates.
-            Report::DepositProducts(()) | Report::ExchangeRates(()) => {
+            Report::DepositProducts(()) | Report::CoverPolicies(_) | Report::ExchangeRates(()) => {
                 self.query_reachable_shards(&report_to_shard_query(report), call).await?
             }
             Report::Deposits(_)
             | Report::Rules(_)
             | Report::Loans(_)
+            | Report::LoanEvents(_)
             | Report::LoanQuote(_)
             | Report::LoanPreview(_)
             | Report::TakingsLoans(_)
