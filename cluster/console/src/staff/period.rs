@@ -14,7 +14,7 @@ use fen_accounting::rates::ExchangeRates;
 use fen_book::BusinessDate;
 use fen_connection::Connection;
 use fen_terms::Day;
-use fen_workflows::period::{CloseError, PeriodEnd};
+use fen_workflows::period::{CloseError, PeriodEnd, closing_rates};
 use maud::{Html, html};
 
 /// Renders the form, prefilled with the last completed month.
@@ -50,10 +50,11 @@ fn parse_rates(form: &PostedForm, chart: Option<&Chart>) -> Result<Option<Exchan
 
 fn close_period(books: &dyn Connection, form: &PostedForm, chart: Option<&Chart>) -> PageResult {
     let strings = &MessageCatalog::current().customer_pages;
-    let (last_day, rates) = (form.date("through")?, parse_rates(form, chart)?);
+    let (last_day, rates) = (form.date("through")?, closing_rates(books, chart, parse_rates(form, chart)?)?);
+    let source = form.uploaded_file("rates").map_or(strings.stored_rates, |file| &file.name);
     let facts = html! {
         p.request { b { (strings.close_month) } " · " (strings.close_month_through) " " (last_day) }
-        @if let Some(file) = form.uploaded_file("rates") { p { (fill!(strings.will_revalue, file = file.name)) } }
+        @if rates.is_some() { p { (fill!(strings.will_revalue, file = source)) } }
     };
     review::confirm(form, "/console/day-end", &facts, || review::render_warning(strings.close_month_help))?;
     let end = PeriodEnd { last_day, chart, rates: rates.as_ref() };
