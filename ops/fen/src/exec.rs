@@ -165,7 +165,7 @@ fn execute_lines(
             let result = decision_services.decide_application_line(books.as_ref(), fields);
             result.map(|reply| reply.map_err(LineError::from))
         }
-        LineRequest::Command(command) => to_line_result(match (command, &customer_file) {
+        LineRequest::Command(command) => to_line_result(match (*command, &customer_file) {
             (ExecCommand::CreateDescribedTransfers(transfers, texts), Some(file)) => {
                 let outcomes = create_described_transfers(books.as_ref(), file, &transfers, &texts);
                 outcomes.map(|outcomes| format_response("create_transfers", &outcomes))
@@ -319,7 +319,7 @@ fn empty_line_error() -> FieldError {
 /// The request on one line.
 enum LineRequest<'l> {
     /// A ledger command.
-    Command(ExecCommand),
+    Command(Box<ExecCommand>),
     /// The preview of a ledger command.
     Preview,
     /// A credit decision with these fields.
@@ -337,9 +337,11 @@ fn parse_line(line: &[u8], clock: ClockMode) -> Result<(&str, LineRequest<'_>), 
     if let (Cow::Owned(without_flag), is_preview) = take_preview_flag(text) {
         return match parse_line(without_flag.as_bytes(), clock)?.1 {
             LineRequest::Command(command) if !is_preview => Ok((text, LineRequest::Command(command))),
-            LineRequest::Command(ExecCommand::Payment(..)) => Ok((text, LineRequest::Preview)),
+            LineRequest::Command(command) if matches!(*command, ExecCommand::Payment(..)) => {
+                Ok((text, LineRequest::Preview))
+            }
             LineRequest::Command(command) => {
-                PreviewLine::try_from(command).map(|_| (text, LineRequest::Preview))
+                PreviewLine::try_from(*command).map(|_| (text, LineRequest::Preview))
             }
             LineRequest::Decision(_) | LineRequest::Preview => {
                 Err(FieldPath::Root.field("preview").field_error("is not available for a credit decision"))
@@ -366,5 +368,5 @@ fn parse_line(line: &[u8], clock: ClockMode) -> Result<(&str, LineRequest<'_>), 
     if let (ClockMode::Simulated, ExecCommand::DayEnd(through)) = (clock, &command) {
         check_day_to_close(*through).map_err(|error| FieldPath::Root.field_error(error.to_string()))?;
     }
-    Ok((text, LineRequest::Command(command)))
+    Ok((text, LineRequest::Command(Box::new(command))))
 }

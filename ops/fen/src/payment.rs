@@ -99,7 +99,7 @@ struct CreateArguments {
     #[arg(long, value_name = "NAME=TEXT", value_parser = parse_metadata)]
     metadata: Vec<(String, String)>,
     /// Pay only if the first payer's account, or `account_id`, has this `version`, `balance_min`, `balance_max`,
-    /// `available_min` or `available_max`, as in available_min=50.00. Repeat it for each name.
+    /// `available_min` or `available_max`, as in `available_min=50.00`. Repeat it for each name.
     #[arg(long, value_name = "NAME=VALUE", value_parser = parse_metadata)]
     condition: Vec<(String, String)>,
     /// An id, which makes the command safe to repeat [default: a new one, which is printed].

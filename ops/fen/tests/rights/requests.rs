@@ -376,7 +376,7 @@ pub(super) fn request_for(operation: Operation, subject: RequestTargets) -> Oper
         ),
         Op::ClosePeriod => line("{\"op\":\"close_period\",\"through\":\"2025-12-31\"}"),
         Op::ReopenPeriod => line("{\"op\":\"reopen_period\",\"from\":\"2025-12-01\"}"),
-        Op::SetExchangeRate => line(&format!(
+        Op::SetExchangeRate => line(format!(
             r#"{{"op":"set_exchange_rate","ledger":826,"base_ledger":156,"from":"2026-03-02","rate":"9.{first_unused_id}"}}"#
         )),
         // The day is already closed. The console reports that to every user without sending a request.
