@@ -615,6 +615,17 @@ type ContactNoteList struct {
 	Notes []ContactNote `json:"notes"`
 }
 
+// The percentage of each kind of cover that a product deducts from the principal before provisioning.
+type CoverPolicy struct {
+	ProductID Uint128 `json:"product_id"`
+
+	GuaranteeWeight Decimal `json:"guarantee_weight"`
+
+	CollateralWeight Decimal `json:"collateral_weight"`
+
+	GroupWeight Decimal `json:"group_weight"`
+}
+
 // The arguments of `createAccount`.
 type CreateAccountRequest struct {
 	// The upper 64 bits are the customer number.
@@ -1969,6 +1980,44 @@ type Loan struct {
 	UnearnedFee *BigAmount `json:"unearned_fee,omitempty"`
 
 	WatchedUntil *Date `json:"watched_until,omitempty"`
+}
+
+// An event of a loan. It may have no postings.
+type LoanEvent struct {
+	ID Uint128 `json:"id"`
+
+	// The operation. A repricing by day-end is a `reschedule`.
+	Op string `json:"op"`
+
+	EffectiveOn Date `json:"effective_on"`
+
+	Timestamp uint64 `json:"timestamp"`
+
+	Reversed bool `json:"reversed"`
+
+	Amount *Uint128 `json:"amount,omitempty"`
+
+	// The new rate, in percent and in the unit of the loan's rate.
+	Rate Decimal `json:"rate,omitempty"`
+
+	// The new number of instalments.
+	Periods *int32 `json:"periods,omitempty"`
+
+	FirstDueOn *Date `json:"first_due_on,omitempty"`
+
+	// The due date that was moved.
+	MovedFrom *Date `json:"moved_from,omitempty"`
+
+	MovedTo *Date `json:"moved_to,omitempty"`
+}
+
+// The events of a loan, in the order in which they were applied.
+type LoanEvents struct {
+	LoanID Uint128 `json:"loan_id"`
+
+	ProductID Uint128 `json:"product_id"`
+
+	Events []LoanEvent `json:"events"`
 }
 
 // The result of a loan event.

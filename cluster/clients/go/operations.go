@@ -178,6 +178,13 @@ func (client *Client) Remind(ctx context.Context, request RemindRequest, options
 	return write[AgreementOutcome](ctx, client, route, args)
 }
 
+// LookupCoverPolicy: The cover policy of each loan product that has one.
+func (client *Client) LookupCoverPolicy(ctx context.Context, id Uint128) (CoverPolicy, error) {
+	route := route{method: "GET", path: "/v1/cover-policies/{}", result: "body"}
+	args := invocation{arguments: []any{id}}
+	return read[CoverPolicy](ctx, client, route, args)
+}
+
 // AddAccount: Opens a further account of an existing customer, which cannot be overdrawn.
 func (client *Client) AddAccount(ctx context.Context, request AddAccountRequest, options ...WriteOption) (WriteResult[OpenedAccount], error) {
 	route := route{method: "POST", path: "/v1/customers/accounts", result: "first", statuses: []string{"status"}, success: []string{"created", "exists"}}
@@ -387,6 +394,13 @@ func (client *Client) SetLimits(ctx context.Context, request SetLimitsRequest, o
 	route := route{method: "POST", path: "/v1/limits", result: "list", statuses: []string{"status"}, success: []string{"set"}, isNotIdempotent: true}
 	args := invocation{request: request, options: options}
 	return write[[]LimitOutcome](ctx, client, route, args)
+}
+
+// LookupLoanHistory: Every event of each loan, including those without postings, such as repricings and moved due dates.
+func (client *Client) LookupLoanHistory(ctx context.Context, id Uint128) (LoanEvents, error) {
+	route := route{method: "GET", path: "/v1/loan-history/{}", result: "body"}
+	args := invocation{arguments: []any{id}}
+	return read[LoanEvents](ctx, client, route, args)
 }
 
 // LookupLoanSecurity: The guarantees, pledges and group of each loan, with its coverage.

@@ -1825,6 +1825,14 @@ export interface ContactNoteList {
   notes: ContactNote[];
 }
 
+/** The percentage of each kind of cover that a product deducts from the principal before provisioning. */
+export interface CoverPolicy {
+  product_id: bigint;
+  guarantee_weight: Decimal;
+  collateral_weight: Decimal;
+  group_weight: Decimal;
+}
+
 /** The arguments of `createAccount`. */
 export interface CreateAccountRequest {
   /** The upper 64 bits are the customer number. */
@@ -2825,6 +2833,32 @@ export interface Loan {
   /** The amortised disbursement fees that are not income yet. */
   unearned_fee?: bigint | null;
   watched_until?: IsoDate | null;
+}
+
+/** An event of a loan. It may have no postings. */
+export interface LoanEvent {
+  id: bigint;
+  /** The operation. A repricing by day-end is a `reschedule`. */
+  op: string;
+  effective_on: IsoDate;
+  timestamp: bigint;
+  reversed: boolean;
+  amount: bigint | null;
+  /** The new rate, in percent and in the unit of the loan's rate. */
+  rate: Decimal | null;
+  /** The new number of instalments. */
+  periods: number | null;
+  first_due_on: IsoDate | null;
+  /** The due date that was moved. */
+  moved_from: IsoDate | null;
+  moved_to: IsoDate | null;
+}
+
+/** The events of a loan, in the order in which they were applied. */
+export interface LoanEvents {
+  loan_id: bigint;
+  product_id: bigint;
+  events: LoanEvent[];
 }
 
 /** The result of a loan event. */

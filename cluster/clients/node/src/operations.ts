@@ -210,6 +210,14 @@ export abstract class Operations {
     );
   }
 
+  /** The cover policy of each loan product that has one. */
+  lookupCoverPolicy(id: bigint, options: CallOptions = {}): Promise<models.CoverPolicy> {
+    return this.#calls.read(
+      { method: "GET", path: "/v1/cover-policies/{}", result: "body", response: "CoverPolicy" },
+      { pathArguments: [id], options },
+    );
+  }
+
   /** Opens a further account of an existing customer, which cannot be overdrawn. */
   addAccount(request: models.AddAccountRequest, options: WriteOptions = {}): Promise<WriteResult<models.OpenedAccount>> {
     return this.#calls.write(
@@ -450,6 +458,14 @@ export abstract class Operations {
     return this.#calls.write(
       { method: "POST", path: "/v1/limits", result: "list", request: "SetLimitsRequest", response: "LimitOutcome[]", statuses: ["status"], success: ["set"], isIdempotent: false },
       { request, options },
+    );
+  }
+
+  /** Every event of each loan, including those without postings, such as repricings and moved due dates. */
+  lookupLoanHistory(id: bigint, options: CallOptions = {}): Promise<models.LoanEvents> {
+    return this.#calls.read(
+      { method: "GET", path: "/v1/loan-history/{}", result: "body", response: "LoanEvents" },
+      { pathArguments: [id], options },
     );
   }
 

@@ -567,6 +567,17 @@ class AsyncOperations(ABC):
         )
         return await self._write(invocation, models.AgreementOutcome)
 
+    async def lookup_cover_policy(
+        self,
+        id: Id,
+    ) -> models.CoverPolicy:
+        """The cover policy of each loan product that has one."""
+        invocation = Invocation(
+            Route("GET", "/v1/cover-policies/{}", "body"),
+            arguments=(id,),
+        )
+        return await self._read(invocation, models.CoverPolicy)
+
     async def add_account(
         self,
         *,
@@ -1197,6 +1208,17 @@ class AsyncOperations(ABC):
             reason=reason,
         )
         return await self._write(invocation, list[models.LimitOutcome])
+
+    async def lookup_loan_history(
+        self,
+        id: Id,
+    ) -> models.LoanEvents:
+        """Every event of each loan, including those without postings, such as repricings and moved due dates."""
+        invocation = Invocation(
+            Route("GET", "/v1/loan-history/{}", "body"),
+            arguments=(id,),
+        )
+        return await self._read(invocation, models.LoanEvents)
 
     async def lookup_loan_security(
         self,

@@ -1811,6 +1811,15 @@ class ContactNoteList:
 
 
 @dataclass(kw_only=True)
+class CoverPolicy:
+    """The percentage of each kind of cover that a product deducts from the principal before provisioning."""
+    product_id: Id
+    guarantee_weight: Decimal
+    collateral_weight: Decimal
+    group_weight: Decimal
+
+
+@dataclass(kw_only=True)
 class CreateAccountRequest:
     """The arguments of `createAccount`."""
     id: Id
@@ -2885,6 +2894,34 @@ class Loan:
     unearned_fee: Amount | None = None
     """The amortised disbursement fees that are not income yet."""
     watched_until: datetime.date | None = None
+
+
+@dataclass(kw_only=True)
+class LoanEvent:
+    """An event of a loan. It may have no postings."""
+    id: Id
+    op: str
+    """The operation. A repricing by day-end is a `reschedule`."""
+    effective_on: datetime.date
+    timestamp: UInt64
+    reversed: bool
+    amount: Amount | None
+    rate: Decimal | None
+    """The new rate, in percent and in the unit of the loan's rate."""
+    periods: int | None
+    """The new number of instalments."""
+    first_due_on: datetime.date | None
+    moved_from: datetime.date | None
+    """The due date that was moved."""
+    moved_to: datetime.date | None
+
+
+@dataclass(kw_only=True)
+class LoanEvents:
+    """The events of a loan, in the order in which they were applied."""
+    loan_id: Id
+    product_id: Id
+    events: list[LoanEvent]
 
 
 @dataclass(kw_only=True)

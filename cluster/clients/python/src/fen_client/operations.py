@@ -567,6 +567,17 @@ class Operations(ABC):
         )
         return self._write(invocation, models.AgreementOutcome)
 
+    def lookup_cover_policy(
+        self,
+        id: Id,
+    ) -> models.CoverPolicy:
+        """The cover policy of each loan product that has one."""
+        invocation = Invocation(
+            Route("GET", "/v1/cover-policies/{}", "body"),
+            arguments=(id,),
+        )
+        return self._read(invocation, models.CoverPolicy)
+
     def add_account(
         self,
         *,
@@ -1197,6 +1208,17 @@ class Operations(ABC):
             reason=reason,
         )
         return self._write(invocation, list[models.LimitOutcome])
+
+    def lookup_loan_history(
+        self,
+        id: Id,
+    ) -> models.LoanEvents:
+        """Every event of each loan, including those without postings, such as repricings and moved due dates."""
+        invocation = Invocation(
+            Route("GET", "/v1/loan-history/{}", "body"),
+            arguments=(id,),
+        )
+        return self._read(invocation, models.LoanEvents)
 
     def lookup_loan_security(
         self,

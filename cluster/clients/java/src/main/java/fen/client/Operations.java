@@ -251,6 +251,12 @@ public abstract class Operations {
         return Invocation.write(() -> call.first(AgreementOutcome.class));
     }
 
+    /** The cover policy of each loan product that has one. */
+    public CoverPolicy lookupCoverPolicy(BigInteger id) {
+        Invocation call = new Invocation(transport, "GET", "/v1/cover-policies/{}", id);
+        return call.body(CoverPolicy.class);
+    }
+
     /** Opens a further account of an existing customer, which cannot be overdrawn. */
     public WriteResult<OpenedAccount> addAccount(AddAccountRequest request) {
         return addAccount(request, null);
@@ -581,6 +587,12 @@ public abstract class Operations {
         Invocation call = new Invocation(transport, "POST", "/v1/limits").request(request).reason(reason).notIdempotent()
                 .statuses(List.of("status"), List.of("set"));
         return Invocation.write(() -> call.list(LimitOutcome.class));
+    }
+
+    /** Every event of each loan, including those without postings, such as repricings and moved due dates. */
+    public LoanEvents lookupLoanHistory(BigInteger id) {
+        Invocation call = new Invocation(transport, "GET", "/v1/loan-history/{}", id);
+        return call.body(LoanEvents.class);
     }
 
     /** The guarantees, pledges and group of each loan, with its coverage. */
