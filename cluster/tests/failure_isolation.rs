@@ -217,6 +217,9 @@ impl Customer {
                 ReportParameters::Query(_) if route.path.contains('{') => {
                     json!({"op": route.op, "loan_id": self.loan_id.to_string()})
                 }
+                ReportParameters::Query(_) if route.op == "quote_exchange" => {
+                    json!({"op": route.op, "account_id": self.account(1).to_string(), "amount": 1, "to_ledger": 840})
+                }
                 ReportParameters::NoParameters | ReportParameters::Query(_) => json!({"op": route.op}),
                 ReportParameters::AccountId => {
                     json!({"op": route.op, "account_id": self.account(1).to_string()})

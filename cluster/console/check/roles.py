@@ -63,7 +63,8 @@ def empty_bank(browser: Browser, arguments: argparse.Namespace) -> Iterator[Bank
             endpoint = re.findall(r"127\.0\.0\.1:\d+", cluster.stdout.readline())[0]
             bank = Bank(browser, arguments, Path(folder), endpoint)
             for user in STAFF:
-                subprocess.run([fen, "access", "issue", user, "--authority", "admin"], cwd=folder, check=True, capture_output=True)
+                issue = [fen, "access", "issue", user, "--authority", "admin"]
+                subprocess.run(issue, cwd=folder, check=True, capture_output=True)
                 bank.fen("admin", "access", "grant", user, user.removesuffix("2"))
             try:
                 yield bank
@@ -157,7 +158,9 @@ def lending(bank: Bank) -> None:
         clerk.choose("staff.write_off")
         clerk.fill("staff.reason", "破产")
         clerk.submit("staff.write_off")
-    approve(bank, "loan_officer2", "the write-off", lambda clerk: expect(clerk.page.get_by_role("main")).to_contain_text("11,500.00"))
+    approve(
+        bank, "loan_officer2", "the write-off", lambda clerk: expect(clerk.page.get_by_role("main")).to_contain_text("11,500.00")
+    )
 
 
 def back_office(bank: Bank) -> None:

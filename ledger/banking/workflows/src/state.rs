@@ -1,5 +1,5 @@
 //! The state of an instalment, a loan, a reservation or a standing payment, for pages and exports alike. A state is a name that
-//! [`localize_term`](crate::language::localize_term) translates.
+//! [`localize_term`] translates.
 //!
 //! **Invariant.** Only what the borrower has paid is called paid.
 

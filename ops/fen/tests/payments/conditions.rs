@@ -37,9 +37,12 @@ fn check_bounds(session: &mut Session) {
         assert_eq!(status(session, &command), "condition_not_met", "{command}");
     }
     assert_eq!(status(session, &pay(200, &legs, json!({"balance_min": "0"}))), "id_already_failed");
-    for account in [5, 99] {
+    // The first account is no party, and the second has a part on every shard.
+    let bank = fen_book::exchange::margin_account(840.into()).id.get().to_string();
+    let from_bank = [json!({"debit_account_id": bank, "credit_account_id": 1, "amount": 1})];
+    for account in ["5", &bank] {
         let condition = json!({"account_id": account, "balance_min": "0"});
-        assert_eq!(status(session, &pay(300, &[leg(99, 1, 1)], condition)), "condition_on_other_account");
+        assert_eq!(status(session, &pay(300, &from_bank, condition)), "condition_on_other_account");
     }
     assert_eq!(session.send(&pay(300, &legs, json!({})).to_string())["error"]["field"], "condition");
 

@@ -549,6 +549,12 @@ mod tests {
             Report::Decisions(vec![7]),
             Report::Models(()),
             Report::DepositProducts(()),
+            Report::ExchangeRates(()),
+            Report::ExchangeQuote(QuoteRequest {
+                account_id: AccountId::new(9),
+                amount: fen_book::Amount::new(5),
+                to_ledger: 840.into(),
+            }),
             Report::LoansToWatch(()),
             Report::ReferredDecisions(()),
             Report::Receivables(vec![0]),
