@@ -184,7 +184,10 @@ pub(super) async fn search_page(session: Session) -> PageResult {
     if let ([only], true) = (&customers[..], found.is_empty() && shards.is_empty()) {
         return Ok(Redirect::to(&format!("/console/customers/{}", only.customer)).into_response());
     }
-    if let Some(only) = found.single_result_url().filter(|_| customers.is_empty() && shards.is_empty()) {
+    // A customer number of four digits also finds its own customer by its last digits.
+    let by_number = found.accounts.first().map(|account| customer::customer_number(account.id.get()));
+    let has_others = customers.iter().any(|other| Some(other.customer) != by_number);
+    if let Some(only) = found.single_result_url().filter(|_| !has_others && shards.is_empty()) {
         return Ok(Redirect::to(&only).into_response());
     }
     // Remittance texts are searched in their payment files.

@@ -48,10 +48,10 @@ fn files_for_language(language: Language) -> impl Iterator<Item = &'static Catal
     catalogue_files().iter().filter(move |file| file.language_tag == language.tag())
 }
 
-/// Returns the crate directory that reads an area through a generated struct.
-fn consumer_source_dir(area: &str) -> Option<&'static str> {
-    let console = area.starts_with("console-").then_some("cluster/console/src");
-    console.or((area == "document").then_some("documents/src"))
+/// Returns the sources that read an area through a generated struct.
+fn consumer_sources(area: &str) -> Option<&'static [&'static str]> {
+    let console = area.starts_with("console-").then_some(&["cluster/console/src"][..]);
+    console.or((area == "document").then_some(&["documents/src", "workflows/src/state.rs"]))
 }
 
 /// Returns the arguments that a pattern prints, as opposed to those that only select a variant.
@@ -172,7 +172,7 @@ fn every_id_in_the_source_exists_and_receives_its_arguments() {
         // A template in a variable is checked by a debug assertion when it is formatted.
         let Some((_, field)) = template.rsplit_once('.') else { continue };
         let areas = files_for_language(Language::English)
-            .filter(|file| consumer_source_dir(file.feature_area).is_some());
+            .filter(|file| consumer_sources(file.feature_area).is_some());
         let mut candidates = areas.map(|file| format!("{}-{}", file.feature_area, field.replace('_', "-")));
         assert!(
             candidates.any(|id| names == message_argument_names(&id).into_iter().collect()),
@@ -191,8 +191,10 @@ fn no_id_is_unused() {
     let is_name_character = |character: char| character.is_alphanumeric() || character == '_';
     let mut unused = Vec::new();
     for file in files_for_language(Language::Chinese) {
-        let reader = consumer_source_dir(file.feature_area);
-        let readers = SOURCES.iter().filter(|(path, _)| reader.is_some_and(|reader| path.contains(reader)));
+        let reader = consumer_sources(file.feature_area);
+        let readers = SOURCES
+            .iter()
+            .filter(|(path, _)| reader.unwrap_or_default().iter().any(|reader| path.contains(reader)));
         let fields = readers.flat_map(|(_, text)| text.split('.').skip(1));
         let fields: BTreeSet<_> =
             fields.filter_map(|text| text.split(|next| !is_name_character(next)).next()).collect();

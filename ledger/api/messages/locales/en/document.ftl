@@ -24,6 +24,7 @@ document-what = Details
 document-nothing = There were no entries in this period.
 document-damaged = Some entries could not be read: { $error }
 document-payment = Payment
+document-loan-of = Loan { $loan }: { $event }
 document-banks-loans = the bank
 document-number = Number
 document-from = From

@@ -24,6 +24,7 @@ document-what = 摘要
 document-nothing = 本期间无交易。
 document-damaged = 部分明细无法读取：{ $error }
 document-payment = 付款
+document-loan-of = 贷款 { $loan }：{ $event }
 document-banks-loans = 本行
 document-number = 编号
 document-from = 付款方
