@@ -18,7 +18,7 @@
 
 use fen_book::home::{Home, home};
 use fen_book::loan::codes::CONTROL_CODE;
-use fen_book::voucher::general_ledger_account_id as id;
+use fen_book::voucher::{general_ledger_account_id as id, purpose};
 use fen_book::{Account, AccountId, Code, LedgerCode, Transfer, TransferId};
 use fen_terms::Currency;
 use sha2::{Digest, Sha256};
@@ -37,16 +37,6 @@ pub const REVALUATION_ACCOUNT_CODE: u16 = 9_912;
 
 const LOW_64_BITS_MASK: u128 = 0xffff_ffff_ffff_ffff;
 const INTERNAL_ID_MARKER: u128 = fen_book::voucher::GENERAL_LEDGER_ID_MARKER;
-
-/// Account purposes. These numbers are embedded in ids and must never change.
-mod purpose {
-    pub(super) const FX_POSITION_ACCOUNT: u128 = 1;
-    pub(super) const FX_EQUIVALENT_ACCOUNT: u128 = 2;
-    pub(super) const FX_REVALUATION_ACCOUNT: u128 = 3;
-    pub(super) const FX_MARGIN_ACCOUNT: u128 = 4;
-    pub(super) const RETAINED_EARNINGS_ACCOUNT: u128 = 5;
-    pub(super) const YEAR_END_CLOSING_ACCOUNT: u128 = 6;
-}
 
 fn build_account(id: AccountId, ledger: u32, code: u16) -> Account {
     Account { id, ledger: LedgerCode::new(ledger), code: Code::new(code), ..Account::default() }

@@ -25,6 +25,22 @@ pub const MARGIN_ACCOUNT_CODE: u16 = 9_913;
 /// The lowest byte of the ids of the accounts that the general ledger opens.
 pub const GENERAL_LEDGER_ID_MARKER: u128 = 0xfe;
 
+/// The purposes of the accounts that the general ledger opens. These numbers are embedded in ids and must never change.
+pub mod purpose {
+    /// A position in a foreign currency.
+    pub const FX_POSITION_ACCOUNT: u128 = 1;
+    /// Its cost in the base currency.
+    pub const FX_EQUIVALENT_ACCOUNT: u128 = 2;
+    /// Revaluation gains and losses.
+    pub const FX_REVALUATION_ACCOUNT: u128 = 3;
+    /// The exchange margin.
+    pub const FX_MARGIN_ACCOUNT: u128 = 4;
+    /// Retained earnings.
+    pub const RETAINED_EARNINGS_ACCOUNT: u128 = 5;
+    /// The offset of a control account in a year-end close.
+    pub const YEAR_END_CLOSING_ACCOUNT: u128 = 6;
+}
+
 /// Returns the id of an account that the general ledger opens. The lower 52 `bits` tell those of one purpose apart.
 pub fn general_ledger_account_id(purpose: u128, bits: u128) -> AccountId {
     AccountId::new(u128::MAX << 64 | bits << 12 | purpose << 8 | GENERAL_LEDGER_ID_MARKER)

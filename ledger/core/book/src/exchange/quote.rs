@@ -5,7 +5,7 @@ use crate::account::Account;
 use crate::quantity::{AccountId, Amount, Code, LedgerCode, TransferId};
 use crate::transfer::Transfer;
 use crate::voucher::{
-    EQUIVALENT_ACCOUNT_CODE, MARGIN_ACCOUNT_CODE, POSITION_ACCOUNT_CODE, general_ledger_account_id,
+    EQUIVALENT_ACCOUNT_CODE, MARGIN_ACCOUNT_CODE, POSITION_ACCOUNT_CODE, general_ledger_account_id, purpose,
 };
 
 fen_terms::named! {
@@ -63,17 +63,17 @@ fn exchange_account(purpose: u128, currency: LedgerCode, ledger: LedgerCode, cod
 
 /// Returns the bank's position in a foreign currency. A credit balance means that it holds more than it owes.
 pub fn position_account(foreign: LedgerCode) -> Account {
-    exchange_account(1, foreign, foreign, POSITION_ACCOUNT_CODE)
+    exchange_account(purpose::FX_POSITION_ACCOUNT, foreign, foreign, POSITION_ACCOUNT_CODE)
 }
 
 /// Returns the account for the cost of a position in the base currency.
 pub fn equivalent_account(foreign: LedgerCode, base: LedgerCode) -> Account {
-    exchange_account(2, foreign, base, EQUIVALENT_ACCOUNT_CODE)
+    exchange_account(purpose::FX_EQUIVALENT_ACCOUNT, foreign, base, EQUIVALENT_ACCOUNT_CODE)
 }
 
 /// Returns the account for the bank's exchange margin.
 pub fn margin_account(base: LedgerCode) -> Account {
-    exchange_account(4, base, base, MARGIN_ACCOUNT_CODE)
+    exchange_account(purpose::FX_MARGIN_ACCOUNT, base, base, MARGIN_ACCOUNT_CODE)
 }
 
 impl Quote {
