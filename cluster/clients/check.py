@@ -46,15 +46,15 @@ Instalment 3: principal 302.99, interest 3.03, outstanding 306.02
 Statement: +900.00 -900.00 +500.00 -297.02 -9.00
 """,
 }
-# Ada has 50.00 and borrows 200.00 for a lamp and a rug. The fee is 10 % of 80.00, and of 120.00 less a refund of 20.00. After the
-# down payment she has only that refund for the second instalment, until she tops up.
+# The fee is 10 % of 80.00, of 120.00 less a refund of 20.00, and of the loan's 200.00. After the down payment, Ada has only that
+# refund for the second instalment. The seller's refund of 40.00 pays its other 30.00, and 10.00 of the third.
 MARKETPLACE = """\
 Instalments: 50.00 50.00 50.00 50.00
 Second refund: exceeds_refundable_amount
-Sellers and fees: 72.00 90.00 18.00
-Order: posted 200.00 20.00
+Sellers and fees: 72.00 270.00 38.00
+Order: posted 200.00 20.00 1 loan
 Loan: loan_disbursed loan_collection_failed loan_overdue loan_settled
-Ada: 50.00 200.00 -72.00 -8.00 -108.00 -12.00 2.00 18.00 -50.00 -20.00 130.00 -30.00 -50.00 -50.00
+Ada: 250.00 -72.00 -8.00 -108.00 -12.00 2.00 18.00 -50.00 -20.00 90.00 -40.00 -50.00
 """
 
 

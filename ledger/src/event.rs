@@ -114,6 +114,8 @@ impl BusinessEvent {
             | Role::Release
             | Role::Remainder
             | Role::Details
+            | Role::Label
+            | Role::LabelKey
             | Role::Condition
             | Role::Exchange
             | Role::Proceeds
@@ -136,7 +138,7 @@ impl BusinessEvent {
     }
 
     fn of_disbursement(record: &Transfer) -> Option<Self> {
-        // Only an event's first posting has the caller's id, and it credits the borrower.
+        // Only an event's first posting has the caller's id, and it credits the borrower or the merchant.
         let is_first = record.id.get() != u128::MAX << 64 | u128::from(record.timestamp.get());
         let is_takings = loan_statement_entry(record) == Some("takings loan disbursed")
             && control_role(record.debit_account_id) == Some("principal")

@@ -18,7 +18,7 @@ pub use fen_book::loan::fees::{FeeRule, Fees, LateFee};
 pub use fen_book::loan::holidays::{Holidays, Roll};
 pub use fen_book::loan::money::{MONEY_MAX, Money};
 pub use fen_book::loan::order::{
-    ALL_AMOUNTS_DUE, LoanAction, LoanOperation, Opening, OriginationData, Reschedule,
+    ALL_AMOUNTS_DUE, LoanAction, LoanOperation, Merchant, Opening, OriginationData, Reschedule,
 };
 pub use fen_book::loan::pricing::{
     FloatingRate, PercentagePoints, ProductPricingRules, Repricing, SignedPercent,

@@ -29,6 +29,7 @@ mod chain;
 mod embedded;
 mod exchange;
 mod history;
+pub mod label;
 
 pub use chain::divide;
 pub use fen_book::condition::Condition;
@@ -49,7 +50,7 @@ use std::task::{Context, Poll, Waker};
 
 /// The maximum number of legs of a payment. An exchange counts as four, which is the most transfers that it has.
 pub const LEGS_MAX: usize = 50;
-/// The maximum number of captures and refunds of a payment. With [`LEGS_MAX`], it lets one lookup read all transfers.
+/// The maximum number of captures and refunds of a payment, and of versions of a label. With [`LEGS_MAX`], it lets one lookup read all transfers.
 pub const STEPS_MAX: usize = 100;
 
 /// An amount that one account pays to another.
@@ -182,7 +183,7 @@ fen_terms::named! {
         ExceedsReservedAmount = 8, "exceeds_reserved_amount";
         /// The refund exceeds what was paid and not yet refunded.
         ExceedsRefundableAmount = 9, "exceeds_refundable_amount";
-        /// The payment has [`STEPS_MAX`] captures and refunds.
+        /// The payment has [`STEPS_MAX`] captures and refunds, or the label that many versions.
         TooManySteps = 10, "too_many_steps";
         /// A condition is about a customer's account that the payment pays or is paid from. In a reservation or an exchange, it is the payer's.
         ConditionOnOtherAccount = 11, "condition_on_other_account";
@@ -190,6 +191,8 @@ fen_terms::named! {
         ExchangeNeedsImmediatePayment = 12, "exchange_needs_immediate_payment";
         /// Today's quote gives the payee another amount than the leg states.
         QuoteHasChanged = 13, "quote_has_changed";
+        /// The customer, account or loan of a label does not exist.
+        SubjectNotFound = 14, "subject_not_found";
     }
 }
 
@@ -317,13 +320,7 @@ pub async fn execute<B: PaymentBooks + ?Sized>(
         if let Some((_, outcome)) = conflict.filter(|(head, _)| *head == chain[0].id) {
             return Ok(outcome);
         }
-        let mut outcomes = books.submit_chain(&chain).await?;
-        // The first transfer that uses the payments account is the first of its chain.
-        if outcomes[0].status == Status::CreditAccountIsAControlAccount && needs_payments_account(&chain) {
-            books.open_payments_account(payments_account(chain[0].ledger)).await?;
-            outcomes = books.submit_chain(&chain).await?;
-        }
-        let outcome = PaymentOutcome::of_chain(&chain, &outcomes);
+        let outcome = submit(books, &chain).await?;
         // A repeat may have a condition that the first request lacked.
         let may_exist = matches!(
             outcome.status,
@@ -338,6 +335,16 @@ pub async fn execute<B: PaymentBooks + ?Sized>(
         }
         conflict = Some((chain[0].id, outcome));
     }
+}
+
+async fn submit<B: PaymentBooks + ?Sized>(books: &B, chain: &[Transfer]) -> Result<PaymentOutcome, B::Error> {
+    let mut outcomes = books.submit_chain(chain).await?;
+    // The first transfer that uses the payments account is the first of its chain.
+    if outcomes[0].status == Status::CreditAccountIsAControlAccount && needs_payments_account(chain) {
+        books.open_payments_account(payments_account(chain[0].ledger)).await?;
+        outcomes = books.submit_chain(chain).await?;
+    }
+    Ok(PaymentOutcome::of_chain(chain, &outcomes))
 }
 
 /// Returns whether a planned chain credits the payments account.
@@ -402,7 +409,8 @@ pub fn reference_number(reference: &str) -> u128 {
     if reference.is_empty() { 0 } else { digest.fold(0, |number, byte| number << 8 | u128::from(byte)) }
 }
 
-/// Returns the search for one transfer of each payment with this reference, from which [`payment_id_of`] gives the id.
+/// Returns the search for one transfer of each payment and label with this reference. See [`payment_id_of`] and
+/// [`label::Subject::of`].
 pub fn search_by_reference(reference: &str) -> TransferSearch {
     let user_data_128 = Bounds::only(reference_number(reference));
     TransferSearch { user_data_128, limit: 100, ..TransferSearch::default() }

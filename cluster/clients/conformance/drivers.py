@@ -20,6 +20,7 @@ starts each input line as a concurrent call, and prints a line when the call end
 | add_account         | `ID,CUSTOMER`                             | the same                                         |
 | without_amount      | one event, sent without its amount        | the status                                       |
 | loan_ids            | an account                                | two new loan ids, and an event id at home        |
+| uuid                | a UUID                                    | its id, and the UUID of that id                  |
 | pay                 | one event, sent by `create_transfer`      | `applied`, `refused`, or `pending` and its id    |
 | statement           | an account                                | `ID:AMOUNT` of each line, read 7 to a page       |
 | proposal            | its id                                    | `made_at` in seconds since 1970                  |

@@ -176,6 +176,7 @@ class Suite:
         # A blocking Python call has no cancellation.
         await self.check("cancelled calls", lambda s: checks.cancelled_calls(cluster, s.driver, s.proxy), ["python"])
         await self.check("loan ids", lambda s: typed_checks.loan_ids(s.driver), ["rust"])
+        await self.check("UUIDs", lambda s: typed_checks.uuids(s.driver), ["rust"])
         await self.check("typed payments", lambda s: typed_checks.payments(cluster, s.driver), ["rust"])
         await self.check("new customers", lambda s: typed_checks.new_customers(cluster, s.driver), ["rust"])
         await self.check("omitted amounts", lambda s: typed_checks.omitted_amounts(cluster, s.driver), ["rust"])

@@ -7,6 +7,7 @@ import itertools
 import json
 from collections.abc import Callable
 from typing import Any
+from uuid import UUID
 
 from checks import new_caller
 from drivers import Driver
@@ -42,6 +43,14 @@ async def loan_ids(driver: Driver) -> None:
     # The upper half of a loan id cannot hold the customer 2^64 - 1: that prefix belongs to the bank.
     for account in (0, 2**64 - 1, 2**128 - 2**64 + 5):
         assert (await driver.call("loan_ids", account)).kind != "ok", f"{account} has no slot that a loan id can share"
+
+
+async def uuids(driver: Driver) -> None:
+    """A UUID and an id convert into each other, with leading zeros and with the highest bit."""
+    for id in (7, 2**127 + 2**63 + 0xAB):
+        text = str(UUID(int=id))
+        assert (await driver.call("uuid", text.upper())).values == [str(id), text]
+    assert (await driver.call("uuid", "order-17")).kind != "ok"
 
 
 async def payments(cluster: Cluster, driver: Driver) -> None:

@@ -1004,6 +1004,8 @@ type DisburseRequest struct {
 
 	LaterDraws LaterDraws `json:"later_draws,omitempty"`
 
+	Merchant *LoanMerchant `json:"merchant,omitempty"`
+
 	// The version of the credit model.
 	ModelVersion *int64 `json:"model_version,omitempty"`
 
@@ -1741,6 +1743,22 @@ type JournalLine struct {
 	EffectiveOn Date `json:"effective_on"`
 }
 
+// The label of a customer, an account or a loan. Its texts are empty if they were erased or the caller may not read them.
+type Label struct {
+	CustomerID *Uint128 `json:"customer_id,omitempty"`
+
+	AccountID *Uint128 `json:"account_id,omitempty"`
+
+	LoanID *Uint128 `json:"loan_id,omitempty"`
+
+	// When it was last set, in nanoseconds since 1970.
+	Timestamp uint64 `json:"timestamp"`
+
+	Reference string `json:"reference"`
+
+	Metadata map[string]string `json:"metadata"`
+}
+
 // The fee for a late instalment.
 type LateFee struct {
 	// Defaults to 1.
@@ -2020,6 +2038,17 @@ type LoanEvents struct {
 	Events []LoanEvent `json:"events"`
 }
 
+// The payee of a loan that pays for a purchase. The borrower's account receives nothing.
+type LoanMerchant struct {
+	AccountID Uint128 `json:"account_id"`
+
+	// What the merchant pays for the financing. It is withheld from the payout, and does not change the debt.
+	Fee *Uint128 `json:"fee,omitempty"`
+
+	// The account that receives the fee: one of the bank's that every shard has.
+	FeeAccountID *Uint128 `json:"fee_account_id,omitempty"`
+}
+
 // The result of a loan event.
 type LoanOutcome struct {
 	// Nanoseconds since 1970.
@@ -2289,6 +2318,18 @@ type LoansReport struct {
 
 	// The amount outstanding or written off on the bad loans.
 	Bad BigAmount `json:"bad"`
+}
+
+// The arguments of `lookupLabel`.
+type LookupLabelRequest struct {
+	// The customer's number. Give only one of the three.
+	CustomerID *Uint128 `json:"customer_id,omitempty"`
+
+	// The account.
+	AccountID *Uint128 `json:"account_id,omitempty"`
+
+	// The loan.
+	LoanID *Uint128 `json:"loan_id,omitempty"`
 }
 
 // The fields of `migrate_loan`. The debt at the start of `effective_on` is given by one of `paid`, `principal` and
@@ -2752,9 +2793,11 @@ type PaymentLeg struct {
 	ReceivedLedger *int64 `json:"received_ledger,omitempty"`
 }
 
-// The payments with a reference, oldest first.
+// The payments and the labels with a reference, oldest first.
 type PaymentPage struct {
 	Payments []Payment `json:"payments"`
+
+	Labels []Label `json:"labels"`
 
 	// The cursor of the next page.
 	Next *string `json:"next,omitempty"`
@@ -2790,7 +2833,7 @@ type PaymentPromise struct {
 	State string `json:"state"`
 }
 
-// The result of creating, capturing, voiding or refunding a payment.
+// The result of a write to a payment or a label.
 type PaymentResult struct {
 	// Nanoseconds since 1970.
 	Timestamp uint64 `json:"timestamp"`
@@ -3202,6 +3245,24 @@ type PutDepositProductRequest struct {
 	WholeUnits *Uint128 `json:"whole_units,omitempty"`
 
 	Withholding []Withholding `json:"withholding,omitempty"`
+}
+
+// An application's own texts on one customer, account or loan. They replace the earlier ones.
+type PutLabelRequest struct {
+	// The idempotency key.
+	ID Uint128 `json:"id"`
+
+	AccountID *Uint128 `json:"account_id,omitempty"`
+
+	CustomerID *Uint128 `json:"customer_id,omitempty"`
+
+	LoanID *Uint128 `json:"loan_id,omitempty"`
+
+	// The application's own texts by name.
+	Metadata map[string]string `json:"metadata,omitempty"`
+
+	// The application's own text, such as an order number, by which the label can be found.
+	Reference *string `json:"reference,omitempty"`
 }
 
 // The description of a payment, as shown on statements.

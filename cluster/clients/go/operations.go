@@ -389,6 +389,20 @@ func (client *Client) RevokeRole(ctx context.Context, request RevokeRoleRequest,
 	return write[Confirmation](ctx, client, route, args)
 }
 
+// LookupLabel: Returns the reference and the metadata of a customer, an account or a loan.
+func (client *Client) LookupLabel(ctx context.Context, request LookupLabelRequest) (Label, error) {
+	route := route{method: "GET", path: "/v1/labels", result: "body"}
+	args := invocation{request: request}
+	return read[Label](ctx, client, route, args)
+}
+
+// PutLabel: Sets the reference and the metadata of a customer, an account or a loan.
+func (client *Client) PutLabel(ctx context.Context, request PutLabelRequest, options ...WriteOption) (WriteResult[PaymentResult], error) {
+	route := route{method: "POST", path: "/v1/labels", result: "first", statuses: []string{"status"}, success: []string{"created", "exists"}}
+	args := invocation{request: request, options: options}
+	return write[PaymentResult](ctx, client, route, args)
+}
+
 // SetLimits: Changes the limits of accounts.
 func (client *Client) SetLimits(ctx context.Context, request SetLimitsRequest, options ...WriteOption) (WriteResult[[]LimitOutcome], error) {
 	route := route{method: "POST", path: "/v1/limits", result: "list", statuses: []string{"status"}, success: []string{"set"}, isNotIdempotent: true}
@@ -747,14 +761,15 @@ func (client *Client) CreatePayment(ctx context.Context, request CreatePaymentRe
 	return write[PaymentResult](ctx, client, route, args)
 }
 
-// FindPayments: Finds the payments with a reference.
+// FindPayments: Finds the payments and the labels with a reference.
 func (client *Client) FindPayments(ctx context.Context, request FindPaymentsRequest) (PaymentPage, error) {
 	route := route{method: "GET", path: "/v1/payments", result: "body"}
 	args := invocation{request: request}
 	return read[PaymentPage](ctx, client, route, args)
 }
 
-// IterPayments: Iterates over the payments of all pages, with one request per page. Finds the payments with a reference.
+// IterPayments: Iterates over the payments of all pages, with one request per page. Finds the payments and the labels with
+// a reference.
 func (client *Client) IterPayments(ctx context.Context, request FindPaymentsRequest) *Iterator[Payment] {
 	route := route{method: "GET", path: "/v1/payments", result: "body"}
 	args := invocation{request: request}

@@ -3,9 +3,11 @@ package fen
 import (
 	"crypto/rand"
 	"encoding/binary"
+	"encoding/hex"
 	"fmt"
 	"math"
 	"math/big"
+	"strings"
 	"time"
 )
 
@@ -122,6 +124,23 @@ func Exactly(amount Amount) AmountOrKeyword { return AmountOrKeyword(amount.Big(
 func (value AmountOrKeyword) Amount() (Uint128, bool) {
 	amount, err := ParseID(string(value))
 	return amount, err == nil
+}
+
+// FromUUID returns the id with the 128 bits of a UUID.
+func FromUUID(uuid string) (Uint128, error) {
+	if bits, err := hex.DecodeString(strings.ReplaceAll(uuid, "-", "")); err == nil && len(bits) == 16 {
+		id := Uint128{High: binary.BigEndian.Uint64(bits), Low: binary.BigEndian.Uint64(bits[8:])}
+		if strings.EqualFold(id.UUID(), uuid) {
+			return id, nil
+		}
+	}
+	return Uint128{}, fmt.Errorf("'%s' is not a UUID", uuid)
+}
+
+// UUID returns the UUID with the 128 bits of an id.
+func (number Uint128) UUID() string {
+	digits := fmt.Sprintf("%016x%016x", number.High, number.Low)
+	return strings.Join([]string{digits[:8], digits[8:12], digits[12:16], digits[16:20], digits[20:]}, "-")
 }
 
 // CustomerOf returns the number of an account's customer: the upper 64 bits of the id, or the whole id if those are zero. The bank's own

@@ -76,8 +76,7 @@ impl AffectedObjects {
             }
             CommandContent::LoanEvents(orders) => {
                 all.loans.extend(orders.iter().map(|order| order.loan_id));
-                all.accounts
-                    .extend(orders.iter().filter_map(|order| order.act.account()).map(AccountId::get));
+                all.accounts.extend(orders.iter().flat_map(|order| order.act.accounts()).map(AccountId::get));
                 all.products.extend(orders.iter().map(|order| classify_loan_event(&order.act).1.get()));
             }
             CommandContent::AgreementOperations(orders) => {

@@ -7,7 +7,7 @@ use fen_api::preview::{self, PreviewLine, take_preview_flag};
 use fen_api::{ErrorCause, records, replies, search, wire};
 use fen_base::error::ServeError;
 use fen_book::loan::command::LOAN_OPERATIONS_MAX;
-use fen_book::{CreateAccountStatus, TimestampedStatus};
+use fen_book::{AccountId, CreateAccountStatus, TimestampedStatus};
 use fen_json::command::{ExecCommand, parse_command};
 use fen_json::loans::LoanEventRequest;
 use fen_json::reply::{JsonResponse, format_response};
@@ -113,6 +113,12 @@ impl Gateway {
                 ExecCommand::LookupPayments(ids) => {
                     format_response(op, &self.lookup_payments(ids, call).await?)
                 }
+                ExecCommand::PutLabel(label, texts) => {
+                    format_response(op, &[self.put_label((label, texts), call).await?])
+                }
+                ExecCommand::LookupLabel(subject) => {
+                    format_response(op, &[self.lookup_label(subject, call).await?])
+                }
                 ExecCommand::CreateTransfersWithBalances(events) => {
                     let reply = self.submit_with_receipts(pack_records(&events), call).await?;
                     format_decoded(op, &reply.receipts, replies::decode_transfer_receipt)?
@@ -181,13 +187,26 @@ impl Gateway {
     async fn require_customer(&self, customer: u64, call: &CallContext) -> Result<(), ServeError> {
         // A caller who may open accounts needs no permission to search, and any other must not learn who is a customer.
         self.authorize_current_caller(Operation::CreateAccounts)?;
-        let call = call.with_leader_only_reads();
-        let search = search::encode_account_search(&any_account_of(customer), &Period::All, "");
-        if as_cluster(Box::pin(self.search_accounts(search, &call))).await?.accounts.is_empty() {
+        if self.first_account_of(customer, call).await?.is_none() {
             let cause = ErrorCause::for_field_path("customer_id");
             return Err(ServeError::invalid(cause, InvalidRequest::UnknownCustomer(customer)));
         }
         Ok(())
+    }
+
+    /// Returns a customer's oldest account, whatever the caller may read.
+    pub(crate) async fn first_account_of(
+        &self,
+        customer: u64,
+        call: &CallContext,
+    ) -> Result<Option<AccountId>, ServeError> {
+        let call = call.with_leader_only_reads();
+        let search = search::encode_account_search(&any_account_of(customer), &Period::All, "");
+        let found = as_cluster(Box::pin(self.search_accounts(search, &call))).await?.accounts;
+        found
+            .first()
+            .map(|one| Ok(records::decode_account(one).map_err(ServeError::malformed)?.id))
+            .transpose()
     }
 
     /// Opens an account for an existing customer, or for a new one.
@@ -265,6 +284,8 @@ impl Gateway {
             | ExecCommand::CreateDescribedTransfers(..)
             | ExecCommand::Payment(..)
             | ExecCommand::LookupPayments(_)
+            | ExecCommand::PutLabel(..)
+            | ExecCommand::LookupLabel(_)
             | ExecCommand::SetLimits(_)
             | ExecCommand::PostPendingChains(_)
             | ExecCommand::VoidPendingChains(_)

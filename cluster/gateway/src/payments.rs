@@ -1,5 +1,7 @@
 //! Runs the [life cycle of payments](fen_ledger::payment) on the cluster. Each chain is authorised like any other.
 
+mod labels;
+
 use crate::all_shards::describe_ids;
 use crate::reading_scope::ReadingScope;
 use crate::transfer_search::decode_records;
@@ -23,7 +25,7 @@ use fen_json::payments::{PaymentPage, PaymentResponse, PaymentTexts};
 use fen_json::reply::format_response;
 use fen_json::report::report_query::ExchangeQuote;
 use fen_ledger::payment::{
-    self, PaymentBooks, PaymentCommand, Quote, QuoteRequest, QuoteStatus, payment_id_of,
+    self, PaymentBooks, PaymentCommand, PaymentOutcome, Quote, QuoteRequest, QuoteStatus, payment_id_of,
 };
 use fen_ledger::{Body, Period};
 use fen_shard::caller::Caller;
@@ -131,17 +133,18 @@ impl Gateway {
         Box::pin(async move {
             self.require_right_to_pay()?;
             let outcome = payment::execute(&self.payment_books(texts, call), &command).await?;
-            // The plan may have ended the command before it had a chain.
-            if let Some(caller) = Caller::current() {
-                caller.record_operation(Operation::CreateTransfers, || {
-                    format!("{op} {}", command.payment_id().get())
-                });
-                if !outcome.is_success() && self.directory().access_control.are_grants_enforced() {
-                    caller.record_rejection(outcome.status.name().to_owned());
-                }
-            }
+            self.audit_outcome(|| format!("{op} {}", command.payment_id().get()), &outcome);
             Ok(format_response(op, &[outcome]))
         })
+    }
+
+    /// Records a command in the audit stream, because its plan may have ended it before it had a chain.
+    fn audit_outcome(&self, subject: impl FnOnce() -> String, outcome: &PaymentOutcome) {
+        let Some(caller) = Caller::current() else { return };
+        caller.record_operation(Operation::CreateTransfers, subject);
+        if !outcome.is_success() && self.directory().access_control.are_grants_enforced() {
+            caller.record_rejection(outcome.status.name().to_owned());
+        }
     }
 
     /// Previews a command, and returns the response line.
@@ -193,7 +196,8 @@ impl Gateway {
                 let ids: Vec<u128> = ids.iter().map(|id| id.get()).collect();
                 [describe_ids("transfer", &ids), describe_ids("account", &parties)].join(", ")
             });
-            let texts = self.read_payment_texts(&ids, call).await?;
+            let described = ids.iter().copied().flat_map(PaymentTexts::transfer_ids).collect();
+            let texts = self.read_descriptions(described, call).await?;
             let texts = texts.chunks(2).map(Some).chain(std::iter::repeat(None));
             let describe = |(payment, texts): (Option<_>, Option<&[_]>)| {
                 payment.map(|payment| PaymentResponse::new(&payment, texts.unwrap_or_default()))
@@ -202,27 +206,22 @@ impl Gateway {
         })
     }
 
-    /// Returns two texts for each payment, or none at all.
-    async fn read_payment_texts(
+    /// Returns the description of each transfer, or none at all if the caller may not read them.
+    async fn read_descriptions(
         &self,
-        ids: &[TransferId],
+        ids: Vec<u128>,
         call: &CallContext,
     ) -> Result<Vec<Option<String>>, ServeError> {
         if !self.caller_may(Operation::ReadTexts) {
             return Ok(Vec::new());
         }
-        let keys = ids
-            .iter()
-            .copied()
-            .flat_map(PaymentTexts::transfer_ids)
-            .map(|id| description_keys(id)[0])
-            .collect();
+        let keys = ids.into_iter().map(|id| description_keys(id)[0]).collect();
         let reply = self.execute_customer_request(CustomerRequest::ReadPaymentPurposes(keys), call).await?;
         let CustomerReply::Names(texts) = reply else { return Err(malformed_response()) };
         Ok(texts)
     }
 
-    /// Returns a page of the payments that have a reference.
+    /// Returns a page of the payments and labels that have a reference.
     pub(crate) async fn find_payments(
         &self,
         reference: &str,
@@ -236,8 +235,12 @@ impl Gateway {
             return Err(ServeError::internal(fault));
         }
         let heads: Result<Vec<Transfer>, _> = page.transfers.iter().map(records::decode_transfer).collect();
-        let ids = heads.map_err(ServeError::malformed)?.iter().filter_map(payment_id_of).collect();
+        let (heads, mut labels) = (heads.map_err(ServeError::malformed)?, Vec::new());
+        for head in &heads {
+            labels.extend(self.label_of(head, call).await?);
+        }
+        let ids = heads.iter().filter_map(payment_id_of).collect();
         let payments = self.lookup_payments(ids, call).await?.into_iter().flatten().collect();
-        Ok(PaymentPage { payments, next: Some(page.next).filter(|next| !next.is_empty()) })
+        Ok(PaymentPage { payments, labels, next: Some(page.next).filter(|next| !next.is_empty()) })
     }
 }

@@ -310,7 +310,9 @@ impl Previewer<'_> {
         let parties = gateway.remote_parties(directory, &routed, call).await?;
         let sides = groups.into_iter().chain(parties.iter().flatten().map(|party| GroupId(party.shard)));
         let only = sole_shard(directory, sides);
-        if only.is_ok() || routed.iter().any(|(_, event)| event.act.opening().is_some()) {
+        let pays_borrower =
+            |event: &LoanOperation| event.act.opening().is_some_and(|new| new.merchant.is_none());
+        if only.is_ok() || routed.iter().any(|(_, event)| pays_borrower(event)) {
             return self.require_business_date(only?).await.map(Route::Shard);
         }
         self.note_approval(gateway.authorise_operations(routed.clone(), call).await)?;

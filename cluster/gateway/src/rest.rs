@@ -151,15 +151,17 @@ pub(crate) fn build_rest_router(gateway: Gateway) -> Router {
         .with_state(gateway)
 }
 
-/// Builds the router for payments with legs.
+/// Builds the router for payments with legs and for labels.
 fn payment_routes() -> Router<Gateway> {
     let search = json_get_route(parameters::FIND_PAYMENTS_PARAMETERS, payments::find_by_reference);
+    let label = json_get_route(parameters::LABEL_PARAMETERS, payments::lookup_label);
     Router::new()
         .route("/v1/payments", command_route("create_payment").merge(search))
         .route("/v1/payments/{id}", lookup_route("lookup_payments"))
         .route("/v1/payments/{id}/captures", payments::step_route(StepKind::Capture))
         .route("/v1/payments/{id}/void", payments::step_route(StepKind::Void))
         .route("/v1/payments/{id}/refunds", payments::step_route(StepKind::Refund))
+        .route("/v1/labels", command_route("put_label").merge(label))
 }
 
 /// Builds the router for customer records, access control, documents and payment files.

@@ -427,7 +427,7 @@ impl ShardLedger {
             LedgerCommand::CrossShard(step) => {
                 Ok(self.apply_cross_shard_step(proposed_time_ns, step, body)?)
             }
-            LedgerCommand::Transactions => self.apply_transaction_steps(proposed_time_ns, body)?,
+            LedgerCommand::Transactions => self.apply_transaction_steps(proposed_time_ns, body, facts)?,
             LedgerCommand::ActivateBehaviour => {
                 let version = <[u8; 2]>::try_from(body)
                     .map_err(|_| invalid_entry_error("a behaviour version must be two bytes"))?;

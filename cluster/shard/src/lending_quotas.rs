@@ -35,6 +35,12 @@ pub(crate) const QUOTAS_TABLE_ID: u16 = 290;
 /// No protobuf message starts with it, because 7 is not a wire type.
 pub const NEEDS_QUOTA_RESPONSE_TAG: u8 = 0xf7;
 
+/// Returns whether a command of this kind can lend, or change what is lent or its limit.
+pub const fn may_use_quotas(number: u16) -> bool {
+    use crate::kind::{AGREEMENTS, CONDITIONAL_PRODUCT, LOANS, START_TRANSACTIONS, TRANSACTION_STEPS};
+    matches!(number, LOANS | AGREEMENTS | CONDITIONAL_PRODUCT | START_TRANSACTIONS | TRANSACTION_STEPS)
+}
+
 /// How long after an exclusive grant a command may rely on it, by the times that leaders propose in the log.
 const EXCLUSIVE_GRANT_LIFETIME_NS: u64 = 5_000_000_000;
 

@@ -157,6 +157,10 @@ pub fn ids_created_by_command(command_kind: u16, body: &[u8]) -> Vec<IdWithOwner
             Ok(LoanCommand::Orders(orders)) => orders.iter().filter_map(id_created_by_loan_event).collect(),
             Ok(LoanCommand::PutProduct(_) | LoanCommand::DayEnd { .. }) | Err(_) => Vec::new(),
         },
+        kind::START_TRANSACTIONS | kind::TRANSACTION_STEPS => crate::transaction::decided_loan_events(body)
+            .iter()
+            .filter_map(id_created_by_loan_event)
+            .collect(),
         kind::AGREEMENTS => match AgreementCommand::decode(body) {
             Ok(AgreementCommand::Orders(orders)) => {
                 orders.iter().filter_map(id_created_by_agreement).collect()

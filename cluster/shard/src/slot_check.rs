@@ -10,8 +10,8 @@
 //! ```
 //! The check follows the records, so that they stay aligned and compressible.
 //!
-//! **Invariant.** Only clients' commands are wrapped. Code that looks for a command of the cluster itself, such as a step from
-//! another shard, need not call [`unwrap_command`].
+//! **Invariant.** Only clients' commands are wrapped, and the steps of a transaction that opens a loan. Code that looks for
+//! any other command need not call [`unwrap_command`].
 //!
 //! **Cost.** Wrapping copies the body once. A wrapped command shares log entries like any other, but a gateway does not merge it
 //! with other requests, and the leader does not defer its commit notification. Plain transfers are wrapped only on a single
@@ -45,6 +45,7 @@ impl<'a> SlotCheckedBody<'a> {
         let (slot_count, kind) = (u32::from_le_bytes(*slot_count), u16::from_le_bytes(*kind));
         let is_from_client =
             matches!(kind, kind::RESERVE_ON_SOURCE | kind::IDENTIFIED_SETTING | kind::DAY_END_WITH_LOAN_IDS)
+                || matches!(kind, kind::START_TRANSACTIONS | kind::TRANSACTION_STEPS)
                 || body_layout(kind).is_some();
         is_from_client.then_some(Self { slot_count, kind, body })
     }

@@ -34,7 +34,7 @@ use fen_book::transfer::EXCHANGE_CODE;
 use fen_book::{AccountId, Amount, Code, Transfer, TransferFlags, TransferId};
 use loan_event::{LoanEvent, Party};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
 /// The maximum number of events in the transactions of one command.
@@ -179,13 +179,14 @@ impl Transaction {
         Some(Self { attempt: TransferId::ZERO, decider, decider_slot: slot_of(decider)?, events, loan: None })
     }
 
-    /// Creates the transaction of an event that opens no loan, given the loan's shard and one of its slots.
+    /// Creates the transaction of a loan event, given the loan's shard and one of its slots.
     pub fn of_loan_event(
         operation: LoanOperation,
         (decider, decider_slot): (u32, Slot),
         party: Option<Party>,
     ) -> Self {
-        let loan = Some(Box::new(LoanEvent { operation, party, standing: None }));
+        let loan =
+            Some(Box::new(LoanEvent { operation, party, standing: None, remote_usage: BTreeMap::new() }));
         Self { attempt: TransferId::ZERO, decider, decider_slot, events: Vec::new(), loan }
     }
 
@@ -344,6 +345,12 @@ pub fn events_in_steps(body: &[u8]) -> (Vec<Transfer>, Vec<LoanOperation>) {
         }
     }
     (transfers, loan_events)
+}
+
+/// Returns the loan events that the body of a command may post.
+pub(crate) fn decided_loan_events(body: &[u8]) -> Vec<LoanOperation> {
+    let decided = decode_steps(body).into_iter().flatten().filter(|(step, _)| *step == Step::Decide);
+    decided.filter_map(|(_, transaction)| Some(transaction.loan?.operation)).collect()
 }
 
 /// A shard's response to a step. The response to a command is a JSON array of these.

@@ -9,7 +9,7 @@ use fen_book::home::Slot;
 use fen_book::loan::command::LoanCommand;
 use fen_book::loan::control::{Role, control_account};
 use fen_book::loan::event::ChargeKind;
-use fen_book::loan::order::{ALL_AMOUNTS_DUE, LoanAction, LoanOperation};
+use fen_book::loan::order::{ALL_AMOUNTS_DUE, LoanAction, LoanOperation, Merchant, Opening};
 use fen_book::loan::status::LoanStatus;
 use fen_book::reversal::reversal_id;
 use fen_book::{
@@ -183,6 +183,64 @@ async fn any_account_repays_settles_recovers_and_is_refunded() {
     ] {
         expect(&mut clusters, event, status).await;
     }
+    finish(clusters).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn loan_pays_a_merchant_and_a_fee_and_takes_a_refund() {
+    let (mut clusters, [borrower, merchant]) = (bank(3).await, [0, 1].map(customer));
+    let fees = AccountId::new(u128::MAX << 64 | 0xf_2241);
+    let account = Account { id: fees, ledger: CNY, code: Code::new(2), ..Account::default() };
+    clusters.expect(Request::Accounts(vec![account]), &["created"]).await;
+    let limited = json!({
+        "op": "put_product", "id": 8, "ledger": 156, "annual_rate": "0", "periods": 4, "period": {"every": 1, "unit": "month"},
+        "limits": {"exposure": 2_500},
+    });
+    run(&mut clusters, limited).await;
+    let purchase = |id, index, account_id, (fee_account, fee)| {
+        let merchant = Some(Merchant { account_id, fee: Some((fee_account, Amount::new(fee))) });
+        let (product_id, amount) = (ProductNumber(8), Amount::new(1_000));
+        let opening = Opening { product_id, account_id: borrower, amount, merchant, ..Opening::default() };
+        event(id, index, LoanAction::Disburse(Box::new(opening)))
+    };
+    let balances = async |clusters: &SingleAndShardedClusters| {
+        let found =
+            clusters.sharded_cluster.client.lookup_accounts(&[borrower, merchant, fees]).await.unwrap();
+        let balance =
+            |one: Account| one.credits_posted.get().cast_signed() - one.debits_posted.get().cast_signed();
+        found.into_iter().flatten().map(balance).collect::<Vec<_>>()
+    };
+    let before = balances(&clusters).await;
+    for (event, status) in [
+        (purchase(1, 10, AccountId::new(merchant.get() + 1), (fees, 30)), "account_not_found"),
+        (purchase(1, 10, merchant, (fees, 1_000)), "invalid_merchant_fee"),
+        (purchase(1, 10, merchant, (customer(3), 30)), "invalid_merchant_fee"),
+        (purchase(1, 10, merchant, (fees, 30)), "created"),
+        (purchase(1, 10, merchant, (fees, 30)), "exists"),
+        (purchase(1, 10, merchant, (fees, 31)), "exists_with_different_fields"),
+        (purchase(2, 11, merchant, (fees, 50)), "created"),
+        (purchase(3, 12, merchant, (fees, 30)), "exceeds_exposure"),
+        (reverse(4, 11, 2), "created"),
+        // The refund of a returned item.
+        (repay(5, 10, merchant, 400), "created"),
+    ] {
+        expect(&mut clusters, event, status).await;
+    }
+    // Some of these loans' ids have their home on the borrower's shard, and some must be claimed on another.
+    for (id, index) in (100..).zip(20..32) {
+        expect(&mut clusters, purchase(id, index, merchant, (fees, 30)), "created").await;
+        expect(&mut clusters, reverse(id + 100, index, id), "created").await;
+    }
+    let changes: Vec<i128> =
+        balances(&clusters).await.iter().zip(before).map(|(now, then)| now - then).collect();
+    assert_eq!(changes, [0, 970 - 400, 30]);
+    let found =
+        clusters.sharded_cluster.client.execute(r#"{"op":"lookup_loans","ids":[410]}"#).await.unwrap();
+    assert_eq!(
+        serde_json::from_str::<Value>(&found).unwrap()["results"][0]["balances"]["principal"],
+        "600",
+        "{found}"
+    );
     finish(clusters).await;
 }
 

@@ -1,7 +1,7 @@
 //! The ids, arguments and error of the typed lending methods.
 
 use crate::LedgerError;
-use fen_book::loan::order::{LoanAction, LoanOperation, Opening, OriginationData};
+use fen_book::loan::order::{LoanAction, LoanOperation, Merchant, Opening, OriginationData};
 use fen_book::loan::product::SpecifiedTerms;
 use fen_book::loan::product_status::ProductStatus;
 use fen_book::loan::status::LoanStatus;
@@ -53,6 +53,11 @@ impl NewLoan {
     /// Sets the origination data to store with the loan.
     pub fn with_facts(self, facts: OriginationData) -> Self {
         Self(Opening { facts, ..self.0 })
+    }
+
+    /// Pays the disbursement to a merchant instead of the borrower. A credit line has none; each of its draws can.
+    pub fn paid_to(self, merchant: Merchant) -> Self {
+        Self(Opening { merchant: Some(merchant), ..self.0 })
     }
 
     /// Returns the argument of [`LoanAction::Disburse`] or [`LoanAction::OpenLine`].

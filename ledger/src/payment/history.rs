@@ -6,7 +6,7 @@ use fen_book::mark::{Mark, Role, head_id, imported_expiry_id, member_id, payment
 use fen_book::{AccountId, Amount, Timestamp, Transfer, TransferFlags, TransferId};
 
 /// The number of heads in the first lookup, which is enough for most payments.
-const FIRST_HEAD_COUNT: usize = 6;
+pub(super) const FIRST_HEAD_COUNT: usize = 6;
 /// How often the members of a step are looked up while another shard is posting them.
 const MEMBER_LOOKUPS_MAX: usize = 20;
 
@@ -251,6 +251,8 @@ fn step_of(head: &Transfer) -> Option<(StepKind, Mark)> {
         Role::Leg
         | Role::Reservation
         | Role::Details
+        | Role::Label
+        | Role::LabelKey
         | Role::Release
         | Role::Capture
         | Role::Remainder

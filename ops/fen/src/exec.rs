@@ -32,6 +32,7 @@ use fen_tabular::TextReader;
 use fen_workflows::credit::case::JsonField;
 use fen_workflows::description::create_described_transfers;
 use fen_workflows::payment_texts;
+use help::ExecHelp as _;
 use std::borrow::Cow;
 use std::fs::File;
 use std::io::{BufRead, BufReader, Write};
@@ -43,7 +44,7 @@ pub(crate) const IN_MEMORY_CLOCK_START: Timestamp = Timestamp::new(1_577_836_800
 
 /// Run JSON commands from standard input, one per line, and print one result per line.
 #[derive(Args, Debug)]
-#[command(after_help = help::render_help_text())]
+#[command(with_exec_help())]
 pub(crate) struct Arguments {
     #[command(flatten)]
     location: ExecLedgerArguments,
@@ -178,6 +179,14 @@ fn execute_lines(
                 let lookup = |id| payment_texts::lookup_payment(books.as_ref(), Some(file), id);
                 let payments: Result<Vec<_>, _> = ids.into_iter().map(lookup).collect();
                 payments.map(|payments| format_response("lookup_payments", &payments))
+            }
+            (ExecCommand::PutLabel(label, texts), Some(file)) => {
+                let outcome = payment_texts::put_label(books.as_ref(), file, &label, &texts);
+                outcome.map(|outcome| format_response("put_label", &[outcome]))
+            }
+            (ExecCommand::LookupLabel(subject), Some(file)) => {
+                let label = payment_texts::lookup_label(books.as_ref(), Some(file), subject, None);
+                label.map(|label| format_response("lookup_label", &[label]))
             }
             (command, _) => books.execute_parsed(line, command),
         }),

@@ -17,13 +17,16 @@ use fen_book::{AccountId, Amount, TransferId};
 use fen_connection::{Connection, ConnectionError, report_query};
 use fen_customers::CustomerStore;
 use fen_json::command::{ExecCommand, parse_command};
+use fen_json::labels::LabelResponse;
 use fen_json::payments::PaymentResponse;
-use fen_ledger::payment::{NewStep, Portion, QuoteRequest, StepKind};
+use fen_ledger::payment::label::Subject;
+use fen_ledger::payment::{NewStep, Portion, QuoteRequest, StepKind, payment_id_of};
 use fen_workflows::files::to_single_line;
 use fen_workflows::language::localize_term;
 use fen_workflows::order::CommandOutcome;
 use fen_workflows::payment_texts;
 use serde_json::{Value, json};
+use std::collections::BTreeMap;
 
 /// Pay several accounts at once, and capture, void or refund such a payment.
 #[derive(Args, Debug)]
@@ -176,22 +179,33 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         Command::Void(step) => take_step(StepKind::Void, step, None, json),
         Command::Refund(part) => take_step(StepKind::Refund, &part.step, Some(part), json),
         Command::Quote(arguments) => quote(arguments, json),
-        Command::Show { payment, reference, books } => {
-            let connection = books.open()?;
-            let ids = match reference {
-                Some(reference) => payment_texts::find_by_reference(connection.as_ref(), reference)?,
-                None => payment.iter().copied().map(TransferId::new).collect(),
-            };
-            let read = |id: TransferId| require_payment(connection.as_ref(), books, id.get());
-            let payments = ids.into_iter().map(read).collect::<Result<Vec<_>, _>>()?;
-            let texts: Vec<String> = payments.iter().map(render).collect();
-            let text =
-                if texts.is_empty() { translate_line!("cli-payment-none-found") } else { texts.join("\n") };
-            let value =
-                if reference.is_some() { json!({ "payments": payments }) } else { json!(payments[0]) };
-            print_result(json, &value, &text)
+        Command::Show { reference: Some(reference), books, .. } => find(reference, books, json),
+        Command::Show { payment, books, .. } => {
+            let payment = require_payment(books.open()?.as_ref(), books, payment.unwrap_or_default())?;
+            print_result(json, &json!(payment), &render(&payment))
         }
     }
+}
+
+/// Prints the payments and the labels that have a reference.
+fn find(reference: &str, books: &LedgerArguments, json: bool) -> Result<Exit, Failure> {
+    let connection = books.open()?;
+    let (file, mut payments, mut labels) = (open_customer_file(books)?, Vec::new(), Vec::new());
+    for found in payment_texts::find_by_reference(connection.as_ref(), reference)? {
+        if let Some(id) = payment_id_of(&found) {
+            payments.extend(payment_texts::lookup_payment(connection.as_ref(), Some(&*file), id)?);
+        } else if let Some(subject) = Subject::of(&found) {
+            labels.extend(payment_texts::lookup_label(
+                connection.as_ref(),
+                Some(&*file),
+                subject,
+                Some(found.id),
+            )?);
+        }
+    }
+    let texts: Vec<String> = payments.iter().map(render).chain(labels.iter().map(render_label)).collect();
+    let text = if texts.is_empty() { translate_line!("cli-payment-none-found") } else { texts.join("\n") };
+    print_result(json, &json!({ "payments": payments, "labels": labels }), &text)
 }
 
 fn quote(arguments: &QuoteArguments, json: bool) -> Result<Exit, Failure> {
@@ -318,6 +332,27 @@ fn require_payment(
     payment_texts::lookup_payment(connection, Some(&*file), TransferId::new(id))?.ok_or_else(|| not_found(id))
 }
 
+/// Lists the facts that are not empty, and then an application's metadata.
+fn render_facts<const N: usize>(facts: [(&str, String); N], metadata: &BTreeMap<String, String>) -> String {
+    let facts = facts
+        .into_iter()
+        .filter(|(_, value)| !value.is_empty())
+        .map(|(name, value)| (name.to_owned(), value));
+    labelled_texts(
+        facts.chain(metadata.iter().map(|(name, value)| (to_single_line(name), to_single_line(value)))),
+    )
+}
+
+fn render_label(label: &LabelResponse) -> String {
+    let facts = [
+        (text!("cli-payment-customer"), label.customer_id.map_or_default(|id| id.0.to_string())),
+        (text!("cli-payment-account"), label.account_id.map_or_default(|id| format_id(id.0))),
+        (text!("cli-payment-loan"), label.loan_id.map_or_default(|id| format_id(id.0))),
+        (text!("cli-payment-reference"), to_single_line(&label.reference)),
+    ];
+    render_facts(facts, &label.metadata)
+}
+
 fn render(payment: &PaymentResponse) -> String {
     let money = |amount: u128| format_money(payment.ledger, amount);
     let state = localize_term(crate::i18n::output_language(), &payment.state);
@@ -328,11 +363,6 @@ fn render(payment: &PaymentResponse) -> String {
         (text!("cli-payment-reference"), to_single_line(&payment.reference)),
         (text!("cli-payment-description"), to_single_line(&payment.description)),
     ];
-    let facts = facts
-        .into_iter()
-        .filter(|(_, value)| !value.is_empty())
-        .map(|(name, value)| (name.to_owned(), value));
-    let metadata = payment.metadata.iter().map(|(name, value)| (to_single_line(name), to_single_line(value)));
     let legs = Table::of(&payment.legs)
         .text(text!("cli-payment-from"), |leg| format_id(leg.debit_account_id.0))
         .text(text!("cli-payment-to"), |leg| format_id(leg.credit_account_id.0))
@@ -349,5 +379,5 @@ fn render(payment: &PaymentResponse) -> String {
     let parts = captures.chain(payment.refunds.iter().map(|part| (text!("cli-payment-refund"), part)));
     let parts =
         parts.map(|(kind, part)| format!("{kind} {}: {}\n", format_id(part.id.0), money(part.amount.0)));
-    [labelled_texts(facts.chain(metadata)), legs.render(), parts.collect()].join("\n")
+    [render_facts(facts, &payment.metadata), legs.render(), parts.collect()].join("\n")
 }

@@ -2,6 +2,7 @@
 
 mod conditions;
 mod exchange;
+mod labels;
 mod model;
 
 use crate::fen::{Session, stderr_text, stdout_text};

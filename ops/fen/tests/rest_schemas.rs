@@ -294,6 +294,16 @@ fn run_payments(api: &Api<'_>) {
     assert_eq!(api.get("teller", "findPayments", "?reference=order-17")["payments"], json!([found]));
     assert_eq!(api.error_code("officer-1", "lookupPayment", "30", &Value::Null), "permission_denied");
 
+    let mut label = api.example("putLabel");
+    label["account_id"] = payer.clone();
+    assert_eq!(api.error_code("auditor", "putLabel", "", &label), "permission_denied");
+    assert_eq!(api.ok("teller", "putLabel", "", &label)["results"][0]["status"], "created");
+    let subject = format!("?account_id={}", payer.as_str().unwrap());
+    let found = api.get("teller", "lookupLabel", &subject);
+    assert_eq!(found["metadata"], label["metadata"]);
+    assert_eq!(api.get("teller", "findPayments", "?reference=user-17")["labels"], json!([found]));
+    assert_eq!(api.error_code("officer-1", "lookupLabel", &subject, &Value::Null), "permission_denied");
+
     assert!(api.get("teller", "getExchangeRates", "").to_string().contains("7.1054"));
     let request = format!("?account_id={}&amount=100&to_ledger=840", payer.as_str().unwrap());
     assert_eq!(api.get("teller", "quoteExchange", &request)["status"], "exchange_rate_is_stale");

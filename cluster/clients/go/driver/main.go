@@ -199,6 +199,9 @@ func execute(ctx context.Context, client *fen.Client, operation, argument string
 		return ids, err
 	case "follow":
 		return follow(ctx, client, argument)
+	case "uuid":
+		id, err := fen.FromUUID(argument)
+		return []string{id.String(), id.UUID()}, err
 	case "loan_ids":
 		first, _ := fen.NewLoanID(must(fen.ParseID(argument)))
 		second, err := fen.NewLoanID(must(fen.ParseID(argument)))

@@ -9,7 +9,7 @@ export { addDays } from "./codec.js";
 export type { Decimal, IsoDate } from "./codec.js";
 export { FenError, Incomplete, Refused, RequestError, Unreachable } from "./errors.js";
 export * from "./models.js";
-export { customerOf, fromMinor, newId, newLoanId, toMinor } from "./numbers.js";
+export { customerOf, fromMinor, fromUuid, newId, newLoanId, toMinor, toUuid } from "./numbers.js";
 export { AccountFlags, Results, TransferFlags } from "./records.js";
 export type { Account, AccountInit, Result, Transfer, TransferInit } from "./records.js";
 export { Applied, PendingApproval } from "./typed.js";

@@ -334,6 +334,7 @@ export const AgreementStatus = {
   due_date_must_not_be_past: "due_date_must_not_be_past",
   due_date_out_of_range: "due_date_out_of_range",
   raises_billed_instalments: "raises_billed_instalments",
+  invalid_merchant_fee: "invalid_merchant_fee",
   periods_must_exceed_past: "periods_must_exceed_past",
   period_must_be_known: "period_must_be_known",
   instalments_paid_in_advance: "instalments_paid_in_advance",
@@ -788,6 +789,7 @@ export const LoanStatus = {
   due_date_must_not_be_past: "due_date_must_not_be_past",
   due_date_out_of_range: "due_date_out_of_range",
   raises_billed_instalments: "raises_billed_instalments",
+  invalid_merchant_fee: "invalid_merchant_fee",
   periods_must_exceed_past: "periods_must_exceed_past",
   period_must_be_known: "period_must_be_known",
   nothing_owed: "nothing_owed",
@@ -1062,6 +1064,7 @@ export const PaymentStatus = {
   condition_on_other_account: "condition_on_other_account",
   exchange_needs_immediate_payment: "exchange_needs_immediate_payment",
   quote_has_changed: "quote_has_changed",
+  subject_not_found: "subject_not_found",
   exchange_rate_not_found: "exchange_rate_not_found",
   exchange_rate_is_stale: "exchange_rate_is_stale",
   ledgers_must_be_different: "ledgers_must_be_different",
@@ -2097,6 +2100,7 @@ export interface DisburseRequest {
   interest?: InterestMethod;
   interest_accrual?: InterestAccrual;
   later_draws?: LaterDraws;
+  merchant?: LoanMerchant;
   /** The version of the credit model. */
   model_version?: number;
   period?: Period;
@@ -2665,6 +2669,17 @@ export interface JournalLine {
   effective_on: IsoDate;
 }
 
+/** The label of a customer, an account or a loan. Its texts are empty if they were erased or the caller may not read them. */
+export interface Label {
+  customer_id: bigint | null;
+  account_id: bigint | null;
+  loan_id: bigint | null;
+  /** When it was last set, in nanoseconds since 1970. */
+  timestamp: bigint;
+  reference: string;
+  metadata: Record<string, string>;
+}
+
 /** The fee for a late instalment. */
 export interface LateFee {
   /** Defaults to 1. */
@@ -2861,6 +2876,15 @@ export interface LoanEvents {
   events: LoanEvent[];
 }
 
+/** The payee of a loan that pays for a purchase. The borrower's account receives nothing. */
+export interface LoanMerchant {
+  account_id: bigint;
+  /** What the merchant pays for the financing. It is withheld from the payout, and does not change the debt. */
+  fee?: bigint;
+  /** The account that receives the fee: one of the bank's that every shard has. */
+  fee_account_id?: bigint;
+}
+
 /** The result of a loan event. */
 export interface LoanOutcome {
   /** Nanoseconds since 1970. */
@@ -3034,6 +3058,16 @@ export interface LoansReport {
   bad_loans: number;
   /** The amount outstanding or written off on the bad loans. */
   bad: bigint;
+}
+
+/** The arguments of `lookupLabel`. */
+export interface LookupLabelRequest {
+  /** The customer's number. Give only one of the three. */
+  customer_id?: bigint;
+  /** The account. */
+  account_id?: bigint;
+  /** The loan. */
+  loan_id?: bigint;
 }
 
 /**
@@ -3361,9 +3395,10 @@ export interface PaymentLeg {
   received_ledger: number | null;
 }
 
-/** The payments with a reference, oldest first. */
+/** The payments and the labels with a reference, oldest first. */
 export interface PaymentPage {
   payments: Payment[];
+  labels: Label[];
   /** The cursor of the next page. */
   next: string | null;
 }
@@ -3390,7 +3425,7 @@ export interface PaymentPromise {
   state: string;
 }
 
-/** The result of creating, capturing, voiding or refunding a payment. */
+/** The result of a write to a payment or a label. */
 export interface PaymentResult {
   /** Nanoseconds since 1970. */
   timestamp: bigint;
@@ -3680,6 +3715,19 @@ export interface PutDepositProductRequest {
   /** Only whole multiples of this amount earn interest. */
   whole_units?: bigint;
   withholding?: Withholding[];
+}
+
+/** An application's own texts on one customer, account or loan. They replace the earlier ones. */
+export interface PutLabelRequest {
+  /** The idempotency key. */
+  id: bigint;
+  account_id?: bigint;
+  customer_id?: bigint;
+  loan_id?: bigint;
+  /** The application's own texts by name. */
+  metadata?: Record<string, string>;
+  /** The application's own text, such as an order number, by which the label can be found. */
+  reference?: string;
 }
 
 /** The description of a payment, as shown on statements. */

@@ -41,6 +41,20 @@ export function newLoanId(accountId: bigint): bigint {
   return (customerOf(accountId) << 64n) | randomBytes(8).readBigUInt64LE();
 }
 
+/** The id with the 128 bits of a UUID. */
+export function fromUuid(uuid: string): bigint {
+  if (!/^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/i.test(uuid)) {
+    throw new RangeError(`${uuid} is not a UUID`);
+  }
+  return BigInt(`0x${uuid.replaceAll("-", "")}`);
+}
+
+/** The UUID with the 128 bits of an id. */
+export function toUuid(id: bigint): string {
+  const digits = unsigned(id, 128, "id").toString(16).padStart(32, "0");
+  return digits.replace(/(.{8})(.{4})(.{4})(.{4})/, "$1-$2-$3-$4-");
+}
+
 /** The number of an account's customer: the upper 64 bits of the id, or the whole id if those are zero. */
 export function customerOf(accountId: bigint): bigint {
   const id = unsigned(accountId, 128, "accountId");

@@ -453,6 +453,22 @@ export abstract class Operations {
     );
   }
 
+  /** Returns the reference and the metadata of a customer, an account or a loan. */
+  lookupLabel(request: models.LookupLabelRequest = {}, options: CallOptions = {}): Promise<models.Label> {
+    return this.#calls.read(
+      { method: "GET", path: "/v1/labels", result: "body", request: "LookupLabelRequest", response: "Label" },
+      { request, options },
+    );
+  }
+
+  /** Sets the reference and the metadata of a customer, an account or a loan. */
+  putLabel(request: models.PutLabelRequest, options: WriteOptions = {}): Promise<WriteResult<models.PaymentResult>> {
+    return this.#calls.write(
+      { method: "POST", path: "/v1/labels", result: "first", request: "PutLabelRequest", response: "PaymentResult", statuses: ["status"], success: ["created", "exists"] },
+      { request, options },
+    );
+  }
+
   /** Changes the limits of accounts. */
   setLimits(request: models.SetLimitsRequest, options: WriteOptions = {}): Promise<WriteResult<models.LimitOutcome[]>> {
     return this.#calls.write(
@@ -861,7 +877,7 @@ export abstract class Operations {
     );
   }
 
-  /** Finds the payments with a reference. */
+  /** Finds the payments and the labels with a reference. */
   findPayments(request: models.FindPaymentsRequest, options: CallOptions = {}): Promise<models.PaymentPage> {
     return this.#calls.read(
       { method: "GET", path: "/v1/payments", result: "body", request: "FindPaymentsRequest", response: "PaymentPage" },
@@ -869,7 +885,7 @@ export abstract class Operations {
     );
   }
 
-  /** Iterates over the payments of all pages, with one request per page. Finds the payments with a reference. */
+  /** Iterates over the payments of all pages, with one request per page. Finds the payments and the labels with a reference. */
   iterPayments(request: models.FindPaymentsRequest, options: CallOptions = {}): AsyncGenerator<models.Payment> {
     return this.#calls.paged(
       { method: "GET", path: "/v1/payments", result: "body", request: "FindPaymentsRequest", response: "PaymentPage" },

@@ -1,7 +1,7 @@
 // Runs the calls of the conformance suite through the library. conformance/drivers.py describes the protocol.
 import { createInterface } from "node:readline";
 import {
-  Client, Refused, RequestError, TransferFlags, TransferStatus, Unreachable, addDays, fromMinor, newId, newLoanId, toMinor,
+  Client, Refused, RequestError, TransferFlags, TransferStatus, Unreachable, addDays, fromMinor, fromUuid, newId, newLoanId, toMinor, toUuid,
 } from "../dist/index.js";
 
 const [addresses, timeoutMs, certificates] = process.argv.slice(2);
@@ -120,6 +120,7 @@ const TYPED = {
   without_amount: async (event) => [(await client.createTransfers([{ ...transfers(event)[0], amount: undefined }]))[0].status],
   pay,
   statement,
+  uuid: (text) => [fromUuid(text), toUuid(fromUuid(text))],
   loan_ids: (account) => [newLoanId(BigInt(account)), newLoanId(BigInt(account)), newId(BigInt(account))],
   proposal: async (id) => [(await client.lookupProposal(Number(id))).made_at.getTime() / 1000],
   error_cause: errorCause,

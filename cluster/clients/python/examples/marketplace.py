@@ -6,12 +6,14 @@ It closes six weeks of business days, so run it on a test cluster: `FEN_ALLOW_FU
 import sys
 from datetime import date, timedelta
 from decimal import Decimal
+from uuid import UUID, uuid4
 
-from fen_client import Client, Refused, customer_of, event_of, from_minor, new_id
-from fen_client.models import EntryState, NewLeg, Period, PeriodUnit
+from fen_client import Client, Refused, event_of, from_minor, from_uuid, new_id
+from fen_client.models import EntryState, LoanMerchant, NewLeg, Period, PeriodUnit
 
 USD, PAY_IN_FOUR, FEE_PERCENT = 840, 4, 10
-BANK, FEES = 9_001, 9_002  # The marketplace's own accounts.
+# The marketplace's own accounts. With this prefix, every shard has them.
+BANK, FEES = (from_uuid(f"ffffffff-ffff-ffff-0000-0000000f224{n}") for n in (1, 2))
 
 
 def top_up(fen: Client, key: int, account: int, cents: int) -> None:
@@ -24,9 +26,9 @@ def balance(fen: Client, account: int) -> int:
     return found.credits_posted - found.debits_posted
 
 
-def sign_up(fen: Client, user: int, name: str) -> int:
+def sign_up(fen: Client, user: UUID, name: str) -> int:
     """Returns the user's account, which cannot be overdrawn."""
-    opened = fen.create_customer(id=user, ledger=USD).check()
+    opened = fen.create_customer(id=from_uuid(user), ledger=USD).check()
     fen.put_customer(opened.customer_id, name=name).check()
     return opened.account_id
 
@@ -59,11 +61,13 @@ def refund(fen: Client, key: int, order: int, item: int, cents: int) -> None:
     fen.refund_payment(order, id=key, leg_amounts=amounts).check()
 
 
-def finance(fen: Client, key: int, order: int, buyer: int, cents: int, today: date) -> int:
-    """Lends the buyer an order's total. The loan's id follows from the order's."""
-    loan = customer_of(buyer) << 64 | order % 2**64
-    fen.disburse(id=key, loan_id=loan, account_id=buyer, product_id=PAY_IN_FOUR, amount=cents, effective_on=today).check()
-    return loan
+def finance(fen: Client, loan: int, number: str, buyer: int, seller: int, cents: int, today: date) -> None:
+    """Lends the buyer an item's price. In the same step, the loan pays the seller and the fee."""
+    shop = LoanMerchant(account_id=seller, fee=split(cents)[1], fee_account_id=FEES)
+    fen.disburse(
+        id=loan, loan_id=loan, account_id=buyer, product_id=PAY_IN_FOUR, amount=cents, merchant=shop, effective_on=today
+    ).check()
+    fen.put_label(id=loan + 1, loan_id=loan, reference=number).check()
 
 
 def main(fen: Client) -> None:
@@ -73,12 +77,13 @@ def main(fen: Client) -> None:
     fen.put_product(
         id=PAY_IN_FOUR, ledger=USD, annual_rate=Decimal(0), down_payment_percent=down, periods=3, period=period, auto_debit=True
     ).check()
-    ada, lamps, rugs = (sign_up(fen, new_id(), name) for name in ("Ada Byrne", "Lamp Works", "Rug Loft"))
-    top_up(fen, new_id(), ada, 50_00)
+    ada, lamps, rugs = (sign_up(fen, uuid4(), name) for name in ("Ada Byrne", "Lamp Works", "Rug Loft"))
+    top_up(fen, new_id(), ada, 250_00)
 
     order, lamp, rug, today = new_id(), 0, 1, fen.get_day_end().business_date or date(2026, 3, 2)
-    loan = finance(fen, new_id(), order, ada, 200_00, today)
     check_out(fen, order, "A-17", ada, [(lamps, 80_00), (rugs, 120_00)])
+    loan = new_id()
+    finance(fen, loan, "A-17", ada, rugs, 200_00, today)
     print("Instalments:", *[from_minor(one.due.principal) for one in fen.lookup_loan(loan).instalments], flush=True)
 
     for item in (lamp, rug):
@@ -89,11 +94,14 @@ def main(fen: Client) -> None:
     except Refused as refused:
         print("Second refund:", refused.status)
     print("Sellers and fees:", *[from_minor(balance(fen, account)) for account in (lamps, rugs, FEES)])
-    for payment in fen.iter_payments(reference="A-17"):
-        print("Order:", payment.state.value, from_minor(payment.captured), from_minor(payment.refunded))
+    found = fen.find_payments(reference="A-17")
+    for payment in found.payments:
+        amounts = from_minor(payment.captured), from_minor(payment.refunded)
+        print("Order:", payment.state.value, *amounts, len(found.labels), "loan")
 
-    fen.close_days(through=today + timedelta(weeks=2)).check()
-    top_up(fen, new_id(), ada, 130_00)
+    fen.close_days(through=today + timedelta(weeks=2, days=1)).check()
+    fen.repay(id=new_id(), loan_id=loan, account_id=rugs, amount=40_00).check()  # A refund goes back into the loan.
+    top_up(fen, new_id(), ada, 90_00)
     fen.close_days(through=today + timedelta(weeks=6)).check()
     print("Loan:", *[event.kind.value for event in map(event_of, fen.feed(follow=False)) if event and event.loan_id == loan])
     print("Ada:", *[from_minor(line.amount) for line in fen.iter_account_statement(ada) if line.state == EntryState.POSTED])

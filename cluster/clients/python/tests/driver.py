@@ -23,9 +23,11 @@ from fen_client import (
     Transfer,
     TransferFlags,
     Unreachable,
+    from_uuid,
     new_id,
     new_loan_id,
     to_minor,
+    to_uuid,
 )
 from fen_client.models import TransferStatus
 
@@ -157,7 +159,9 @@ def execute(operation: str, argument: str) -> list[str]:
             if change["change"] == argument:
                 return events
     if operation == "execute":
-        return [result["status"] for result in client.execute(**json.loads(argument))["results"]]
+        return [str(result.get("status")) for result in client.execute(**json.loads(argument))["results"]]
+    if operation == "uuid":
+        return [str(from_uuid(argument)), str(to_uuid(from_uuid(argument)))]
     if operation == "loan_ids":
         return [str(generate(int(argument))) for generate in (new_loan_id, new_loan_id, new_id)]
     if operation in TYPED:

@@ -23,7 +23,7 @@ fn accounts_of(content: &CommandContent<'_>) -> BTreeSet<AccountId> {
         CommandContent::PackedRecords(kind::OPEN_ACCOUNTS, bytes) => {
             iter_packed_records::<AccountOpening>(bytes).map(|opening| opening.contra_account_id).collect()
         }
-        CommandContent::LoanEvents(orders) => orders.iter().filter_map(|order| order.act.account()).collect(),
+        CommandContent::LoanEvents(orders) => orders.iter().flat_map(|order| order.act.accounts()).collect(),
         CommandContent::AgreementOperations(orders) => {
             orders.iter().flat_map(named_accounts::of_agreement).collect()
         }

@@ -1,7 +1,7 @@
 //! Submits loan events whose account is on another shard than their loan. Each is a [transaction](fen_shard::transaction).
 //!
-//! The batch's other events run as transactions too, so that they keep their order without a round of their own. One that
-//! opens a loan needs quotas and its id's home, so it waits for those before it, and is submitted as usual.
+//! The batch's other events run as transactions too, so that they keep their order without a round of their own. Those that
+//! open loans run apart from the others, whose legs are calculated before any of them is posted.
 
 use crate::placement::{shard_of_customer, stable_slot_by_shard};
 use crate::shard_parts::{ShardPart, encode_by_shard};
@@ -22,9 +22,10 @@ use fen_shard::transaction::Transaction;
 use fen_shard::transaction::loan_event::Party;
 use futures_util::future::try_join_all;
 
-/// Returns the account that an event names for its payment, unless the event opens a loan.
+/// Returns the account that an event names for its payment, unless it is the borrower's of a new loan.
 fn named_account(operation: &LoanOperation) -> Option<AccountId> {
-    operation.act.account().filter(|account| !account.is_zero() && operation.act.opening().is_none())
+    let is_borrowers = operation.act.opening().is_some_and(|opening| opening.merchant.is_none());
+    operation.act.payment_account().filter(|account| !account.is_zero() && !is_borrowers)
 }
 
 impl Gateway {

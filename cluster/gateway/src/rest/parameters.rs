@@ -222,5 +222,10 @@ pub(super) const SUBMIT_FILE_PARAMETERS: &[RestQueryParameter] = &[
 pub(super) const FILE_REPORT_PARAMETERS: &[RestQueryParameter] =
     &[optional_parameter("format", Enumeration("FileReportFormat"), "Defaults to csv; xml is pain.002")];
 
+pub(super) const LABEL_PARAMETERS: &[RestQueryParameter] = &[
+    optional_parameter("customer_id", Id, "The customer's number. Give only one of the three"),
+    optional_parameter("account_id", Id, "The account"),
+    optional_parameter("loan_id", Id, "The loan"),
+];
 pub(super) const FIND_PAYMENTS_PARAMETERS: &[RestQueryParameter] =
     &[required_parameter("reference", Text, "The reference, exactly as it was given"), PAGE_CURSOR_PARAMETER];

@@ -1,4 +1,4 @@
-//! REST endpoints for payments with legs that do not map to one command of `fen exec`.
+//! REST endpoints for payments with legs and labels that do not map to one command of `fen exec`.
 
 use super::body::{FullBody, parse_body};
 use super::reports::invalid_field;
@@ -7,6 +7,7 @@ use crate::Gateway;
 use axum::extract::{Path, State};
 use axum::http::HeaderMap;
 use axum::routing::{MethodRouter, post};
+use fen_json::labels::parse_subject;
 use fen_json::payments::parse_step;
 use fen_json::{FieldPath, Json};
 use fen_ledger::payment::StepKind;
@@ -35,5 +36,15 @@ pub(super) fn find_by_reference(page: JsonEndpointRequest<'_>) -> JsonEndpointRe
         let reference = reference.ok_or_else(|| invalid_field("reference", "is missing".to_owned()))?;
         let after = query.parameter_text("after").unwrap_or_default();
         Ok(Some(to_json(&gateway.find_payments(reference, after, call_context).await?)))
+    })
+}
+
+pub(super) fn lookup_label(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {
+    let JsonEndpointRequest { gateway, call_context, query, .. } = page;
+    Box::pin(async move {
+        let given = |name: &'static str| Some((name.into(), Json::Text(query.parameter_text(name)?.into())));
+        let fields = ["customer_id", "account_id", "loan_id"].into_iter().filter_map(given).collect();
+        let subject = parse_subject(&Json::Object(fields))?;
+        Ok(gateway.lookup_label(subject, call_context).await?.map(|label| to_json(&label)))
     })
 }

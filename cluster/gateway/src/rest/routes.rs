@@ -160,7 +160,7 @@ pub(crate) const ROUTES: &[RestRoute] = &[
     http_post_route("/v1/payments", "createPayment", SingleCommandResult("PaymentResult"))
         .summary("Pays or reserves one or more legs, all or none").body(RouteBody::Json("CreatePaymentRequest", r#"{"id":"30","legs":[{"debit_account_id":"1","credit_account_id":"2","amount":"100"}],"reference":"order-17","capture":false}"#)),
     http_get_route("/v1/payments", "findPayments", Page("PaymentPage", "payments"))
-        .summary("Finds the payments with a reference").requires(Op::Search).query(parameters::FIND_PAYMENTS_PARAMETERS),
+        .summary("Finds the payments and the labels with a reference").requires(Op::Search).query(parameters::FIND_PAYMENTS_PARAMETERS),
     http_get_route("/v1/payments/{id}", "lookupPayment", Object("Payment"))
         .summary("Returns a payment with its state, legs, captures and refunds"),
     http_post_route("/v1/payments/{id}/captures", "capturePayment", SingleCommandResult("PaymentResult"))
@@ -169,6 +169,10 @@ pub(crate) const ROUTES: &[RestRoute] = &[
         .summary("Releases all that a payment still reserves").body(RouteBody::Json("VoidPaymentRequest", r#"{"id":"32"}"#)),
     http_post_route("/v1/payments/{id}/refunds", "refundPayment", SingleCommandResult("PaymentResult"))
         .summary("Returns all or a part of what was paid").body(RouteBody::Json("RefundPaymentRequest", r#"{"id":"33","amount":"10"}"#)),
+    http_post_route("/v1/labels", "putLabel", SingleCommandResult("PaymentResult"))
+        .summary("Sets the reference and the metadata of a customer, an account or a loan").body(RouteBody::Json("PutLabelRequest", r#"{"id":"34","account_id":"1","reference":"user-17","metadata":{"plan":"plus"}}"#)),
+    http_get_route("/v1/labels", "lookupLabel", Object("Label"))
+        .summary("Returns the reference and the metadata of a customer, an account or a loan").requires(Op::ReadTransfers).query(parameters::LABEL_PARAMETERS),
     http_post_route("/v1/transfers", "createTransfers", CommandResultList("TransferOutcome"))
         .summary("Posts transfers; with `balances`, each result includes the resulting balances of both accounts").body(RouteBody::Json("CreateTransfersRequest", r#"{"events":[{"id":"9","debit_account_id":"1","credit_account_id":"2","amount":"100","ledger":156,"code":1}]}"#)),
     http_get_route("/v1/transfers/{id}", "lookupTransfer", Object("Transfer"))

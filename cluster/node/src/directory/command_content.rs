@@ -192,6 +192,7 @@ pub fn read_operation_for_command(command: &ExecCommand) -> Option<Operation> {
         | ExecCommand::QueryAccounts(_) => Operation::ReadAccounts,
         ExecCommand::LookupTransfers(_)
         | ExecCommand::LookupPayments(_)
+        | ExecCommand::LookupLabel(_)
         | ExecCommand::AccountTransfers(_)
         | ExecCommand::QueryTransfers(_) => Operation::ReadTransfers,
         ExecCommand::Report(report) => read_operation_for_report(report),
@@ -204,6 +205,7 @@ pub fn read_operation_for_command(command: &ExecCommand) -> Option<Operation> {
         | ExecCommand::CreateTransfersWithBalances(_)
         | ExecCommand::CreateDescribedTransfers(..)
         | ExecCommand::Payment(..)
+        | ExecCommand::PutLabel(..)
         | ExecCommand::SetLimits(_)
         | ExecCommand::PostPendingChains(_)
         | ExecCommand::VoidPendingChains(_)

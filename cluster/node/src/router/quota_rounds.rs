@@ -54,7 +54,7 @@ impl ShardRouter {
         proposer: &Proposer,
         command: PackedCommand,
     ) -> Result<Bytes, ServeError> {
-        if !matches!(unwrap_command(&command).0, kind::LOANS | kind::AGREEMENTS | kind::CONDITIONAL_PRODUCT) {
+        if !lending_quotas::may_use_quotas(unwrap_command(&command).0) {
             return self.submit_claiming_ids(proposer, command).await;
         }
         let response = self.submit_claiming_ids(proposer, command.clone()).await?;

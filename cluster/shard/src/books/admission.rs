@@ -242,7 +242,7 @@ impl SlotAdmissionCheck<'_> {
     fn admits_loan_account(&self, order: &LoanOperation) -> bool {
         let book = self.ledger.storage.book();
         !book.behaviour().pays_loans_across_shards()
-            || order.act.opening().is_some()
+            || order.act.opening().is_some_and(|opening| opening.merchant.is_none())
             || book
                 .requested_loan_payment(order)
                 .is_none_or(|payment| self.slot_ownership.accepts_writes(payment.account))

@@ -121,6 +121,7 @@ impl ShardLedger {
             allows_steps: true,
             chain_amounts: Some(BTreeMap::new()),
             remote_account: loan.party.map(|party| RemoteAccount { id: party.account, standing, legs }),
+            remote_usage: loan.remote_usage.clone(),
             ..CrossShardFacts::default()
         };
         let (_, last) = self.next_index_and_timestamp(now_ns, timestamp_count)?;

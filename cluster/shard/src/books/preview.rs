@@ -86,7 +86,7 @@ impl ShardLedger {
         let (start, mut views) = (self.storage.book().preview_start(), Ok(Bytes::new()));
         let reply = if steps.is_empty() { self.timestamp_and_apply(now_ns, command)? } else { Reply::Done };
         for body in steps {
-            views = self.apply_transaction_steps(now_ns, body)?;
+            views = self.apply_transaction_steps(now_ns, body, &fen_book::CrossShardFacts::default())?;
         }
         self.timestamp_and_apply(now_ns, &Command::Pulse)?;
         let mut preview = self.storage.book().effects_since(start, command, LoanResponse::from_book);

@@ -4,8 +4,9 @@
 use super::{ShardLedger, invalid_entry_error};
 use crate::kind;
 use crate::lending_quotas::{
-    LendingQuotas, NEEDS_QUOTA_RESPONSE_TAG, QuotaCommand, QuotaDemand, QuotaResponse,
+    LendingQuotas, NEEDS_QUOTA_RESPONSE_TAG, QuotaCommand, QuotaDemand, QuotaResponse, may_use_quotas,
 };
+use crate::transaction::decided_loan_events;
 use bytes::Bytes;
 use fen_base::error::ServeError;
 use fen_base::peer_request::CommandOutcome;
@@ -23,6 +24,9 @@ use std::io;
 const QUOTA_DEMAND_FACTOR: u128 = 2;
 
 fn decode_loan_events(number: u16, body: &[u8]) -> Vec<LoanOperation> {
+    if matches!(number, kind::START_TRANSACTIONS | kind::TRANSACTION_STEPS) {
+        return decided_loan_events(body);
+    }
     if number == kind::LOANS
         && let Ok(LoanCommand::Orders(orders)) = LoanCommand::decode(body)
     {
@@ -118,7 +122,7 @@ impl ShardLedger {
     /// Returns, for each product with limits, an upper bound on the usage that a command adds.
     fn quota_demands(&self, number: u16, body: &[u8]) -> Vec<QuotaDemand> {
         let book = self.storage.book();
-        if !matches!(number, kind::LOANS | kind::AGREEMENTS)
+        if !may_use_quotas(number)
             || !book.behaviour().limits_products_across_shards()
             || !book.has_product_limits()
         {

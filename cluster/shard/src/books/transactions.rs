@@ -60,7 +60,12 @@ impl ShardLedger {
     }
 
     /// Applies a command's steps in order, unless it is rejected as a whole.
-    pub(super) fn apply_transaction_steps(&mut self, now_ns: u64, body: &[u8]) -> io::Result<CommandOutcome> {
+    pub(super) fn apply_transaction_steps(
+        &mut self,
+        now_ns: u64,
+        body: &[u8],
+        facts: &CrossShardFacts,
+    ) -> io::Result<CommandOutcome> {
         let steps = decode_steps(body).ok_or_else(|| invalid_entry_error("malformed transaction"))?;
         if let Some(rejection) = self.rejection_of_steps(now_ns, &steps)? {
             return Ok(Err(rejection));
@@ -68,8 +73,9 @@ impl ShardLedger {
         let (mut views, mut waiting) = (Vec::with_capacity(steps.len()), BTreeSet::new());
         for (step, mut transaction) in steps {
             let standing = if step == Step::Claim { self.standing_of_party(&transaction)? } else { None };
-            if let Some(loan) = transaction.loan.as_mut().filter(|_| standing.is_some()) {
-                loan.standing = standing;
+            if let Some(loan) = &mut transaction.loan {
+                loan.standing = standing.or(loan.standing);
+                loan.remote_usage.clone_from(&facts.remote_usage);
             }
             let (queues, payee_codes) = (self.queues_of(&transaction), self.payee_codes(&transaction));
             // A later transaction must not take the funds of one that waits or will be tried again.

@@ -276,7 +276,11 @@ impl<'a> CommandAuthoriser<'a> {
         );
         combine_authorization_results(events.iter().map(|order| {
             let (operation, product_id, _) = classify_loan_event(&order.act);
-            self.authorise_accounts(operation, order.act.account().into_iter())?;
+            self.authorise_accounts(operation, order.act.accounts())?;
+            if order.act.merchant().is_some() {
+                // The borrower's money goes to somebody else, so the right to lend is not enough.
+                self.authorise(Operation::CreateTransfers, std::iter::empty())?;
+            }
             let sums = if DailyTotalKind::for_operation(operation) == DailyTotalKind::Lent {
                 &mut lent
             } else {

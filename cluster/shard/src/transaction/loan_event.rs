@@ -1,10 +1,11 @@
 //! A loan event as a transaction. The loan's shard decides it, and its legs are the transaction's events. See
 //! [`fen_book::remote_account`].
 
-use fen_book::AccountId;
 use fen_book::loan::command::LoanCommand;
 use fen_book::loan::order::LoanOperation;
 use fen_book::remote_account::AccountStanding;
+use fen_book::{AccountId, ProductNumber, ProductUsage};
+use std::collections::BTreeMap;
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
 /// The account that an event debits or credits on another shard than the loan's.
@@ -19,12 +20,14 @@ pub struct Party {
 /// The part of a transaction that only a loan event has.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct LoanEvent {
-    /// The event as the client submitted it. It opens no loan.
+    /// The event as the client submitted it.
     pub operation: LoanOperation,
     /// Absent if the loan's shard has all that the event needs.
     pub party: Option<Party>,
     /// The latest report of the party's shard.
     pub standing: Option<AccountStanding>,
+    /// The parts of products' limits that are outside the decider's quotas. It adds them to the step that it applies.
+    pub remote_usage: BTreeMap<ProductNumber, ProductUsage>,
 }
 
 /// Precedes the operation in the log.
@@ -69,9 +72,10 @@ impl LoanEvent {
         let (command, rest) = rest.split_at_checked(usize::try_from(header.command_bytes).ok()?)?;
         let LoanCommand::Orders(mut operations) = LoanCommand::decode(command).ok()? else { return None };
         let event = Self {
-            operation: operations.pop().filter(|operation| operation.act.opening().is_none())?,
+            operation: operations.pop()?,
             party: (header.shard != 0).then_some(Party { account: header.account, shard: header.shard }),
             standing: (header.has_standing != 0).then_some(header.standing),
+            remote_usage: BTreeMap::new(),
         };
         Some((event, rest))
     }

@@ -29,7 +29,9 @@ pub(crate) fn execute_command(ledger: &Ledger, command: ExecCommand) -> Result<S
         ExecCommand::CreateTransfersWithBalances(events) => {
             execute_write(ledger, op, Body::TransfersWithBalances(events))
         }
-        ExecCommand::CreateDescribedTransfers(..) => Err(fen_ledger::InvalidRequest::NoCustomerFile.into()),
+        ExecCommand::CreateDescribedTransfers(..)
+        | ExecCommand::PutLabel(..)
+        | ExecCommand::LookupLabel(_) => Err(fen_ledger::InvalidRequest::NoCustomerFile.into()),
         ExecCommand::Payment(_, texts) if !texts.is_empty() => {
             Err(fen_ledger::InvalidRequest::NoCustomerFile.into())
         }

@@ -103,9 +103,13 @@ impl TryFrom<ExecCommand> for PreviewLine {
                 command.encoding_rejection().map_or(Ok(()), |status| Err(invalid(status.name())))?;
                 Body::Agreements(command.encode())
             }
+            ExecCommand::PutLabel(..) => {
+                return Err(invalid("is not available for a label, which posts nothing"));
+            }
             ExecCommand::Payment(..) => return Err(invalid("needs the payment's planned transfers")),
             ExecCommand::Report(_)
             | ExecCommand::LookupPayments(_)
+            | ExecCommand::LookupLabel(_)
             | ExecCommand::LookupProducts(_)
             | ExecCommand::LookupAccounts(_)
             | ExecCommand::LookupTransfers(_)

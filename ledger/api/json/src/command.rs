@@ -4,6 +4,7 @@ use crate::agreements::{PutDepositProduct, read_put_deposit_product};
 use crate::customer_accounts::{AddAccount, CreateCustomer};
 use crate::descriptions::Description;
 use crate::filters::{read_account_filter, read_query_filter};
+use crate::labels::{PutLabel, read_subject};
 use crate::line::{open_line, read_ids};
 use crate::loans::LoanEventRequest;
 use crate::payments::{
@@ -25,6 +26,7 @@ use fen_book::{
     Account, AccountFilter, AccountId, AccountOpening, BusinessDate, ChainEnd, EVENTS_MAX, LimitChange,
     QueryFilter, TIMESTAMP_MAX, Transfer, TransferFlags, TransferId,
 };
+use fen_ledger::payment::label::{NewLabel, Subject};
 use fen_ledger::payment::{PaymentCommand, StepKind};
 use fen_ledger::{NewAccount, ProductNumber};
 use schemars::JsonSchema;
@@ -49,6 +51,10 @@ pub enum ExecCommand {
     Payment(PaymentCommand, PaymentTexts),
     /// `lookup_payments`
     LookupPayments(Vec<TransferId>),
+    /// `put_label`
+    PutLabel(NewLabel, PaymentTexts),
+    /// `lookup_label`
+    LookupLabel(Subject),
     /// `set_limits`
     SetLimits(Vec<LimitChange>),
     /// `post_pending_chains`
@@ -88,7 +94,7 @@ pub enum ExecCommand {
 }
 
 /// All ops except those of [`WriteOperation`] and [`Report`]. They are listed in the error for an unknown op.
-pub const OPERATION_NAMES: [&str; 24] = [
+pub const OPERATION_NAMES: [&str; 26] = [
     "create_customer",
     "add_account",
     "create_accounts",
@@ -98,6 +104,8 @@ pub const OPERATION_NAMES: [&str; 24] = [
     "void_payment",
     "refund_payment",
     "lookup_payments",
+    "put_label",
+    "lookup_label",
     "set_limits",
     "post_pending_chains",
     "void_pending_chains",
@@ -138,6 +146,8 @@ impl ExecCommand {
                 StepKind::Refund => "refund_payment",
             },
             Self::LookupPayments(_) => "lookup_payments",
+            Self::PutLabel(..) => "put_label",
+            Self::LookupLabel(_) => "lookup_label",
             Self::SetLimits(_) => "set_limits",
             Self::PostPendingChains(_) => "post_pending_chains",
             Self::VoidPendingChains(_) => "void_pending_chains",
@@ -189,6 +199,11 @@ pub fn parse_command(json: &Json) -> Result<ExecCommand, FieldError> {
         "void_payment" => read_step_line(StepKind::Void, line)?.into(),
         "refund_payment" => read_step_line(StepKind::Refund, line)?.into(),
         "lookup_payments" => ExecCommand::LookupPayments(line.read::<LookupPayments>()?.ids.into_vec()),
+        "put_label" => {
+            let (label, texts) = line.read::<PutLabel>()?.into_command()?;
+            ExecCommand::PutLabel(label, texts)
+        }
+        "lookup_label" => ExecCommand::LookupLabel(read_subject(line)?),
         "set_limits" => ExecCommand::SetLimits(line.read::<SetLimits>()?.events.into_vec()),
         "post_pending_chains" => ExecCommand::PostPendingChains(
             line.read::<EndChains>()?.ends(TransferFlags::POST_PENDING_TRANSFER),
@@ -301,6 +316,7 @@ pub fn request_schemas() -> Schemas {
             ("CapturePaymentRequest", PartOfPayment::schema(generator)),
             ("VoidPaymentRequest", VoidPayment::schema(generator)),
             ("RefundPaymentRequest", PartOfPayment::schema(generator)),
+            ("PutLabelRequest", PutLabel::schema(generator)),
             ("SetLimitsRequest", SetLimits::schema(generator)),
             ("PostPendingChainsRequest", EndChains::schema(generator)),
             ("VoidPendingChainsRequest", EndChains::schema(generator)),
@@ -349,6 +365,8 @@ mod tests {
                 "capture_payment" | "void_payment" | "refund_payment" => {
                     format!("{{\"op\":\"{op}\",\"id\":2,\"payment_id\":1}}")
                 }
+                "put_label" => format!("{{\"op\":\"{op}\",\"id\":2,\"loan_id\":1}}"),
+                "lookup_label" => format!("{{\"op\":\"{op}\",\"loan_id\":1}}"),
                 "put_product" => format!("{{\"op\":\"{op}\"}}"),
                 "put_deposit_product" => format!("{{\"op\":\"{op}\",\"ledger\":156,\"annual_rate\":1}}"),
                 "day_end" => format!("{{\"op\":\"{op}\",\"through\":\"2026-03-31\"}}"),

@@ -31,6 +31,7 @@ mod exact_numbers;
 pub mod exchange;
 mod fields;
 mod filters;
+pub mod labels;
 mod line;
 pub mod loan_queries;
 pub mod loan_reply;

@@ -1,6 +1,7 @@
 //! The JSON form of payments with legs, and the texts that are stored beside their transfers.
 
 use crate::descriptions::{DESCRIPTION_BYTES_MAX, Description, read_descriptions};
+use crate::labels::LabelResponse;
 use crate::read::Object;
 use crate::reply::{JsonResponse, to_json};
 use crate::responses::{Id, MinorUnits, responses};
@@ -182,16 +183,7 @@ impl CreatePayment {
         });
         let mut payment = NewPayment::new(self.id.into(), legs.collect());
         let details = Details { reference: self.reference, metadata: self.metadata };
-        let texts = PaymentTexts { description: self.description, details: details.to_text() };
-        for (field, text) in [("description", &texts.description), ("metadata", &texts.details)] {
-            if text.len() > DESCRIPTION_BYTES_MAX {
-                let subject = if field == "metadata" { "and the reference are, as JSON," } else { "is" };
-                return Err(FieldError::new(
-                    field,
-                    format!("{subject} longer than {DESCRIPTION_BYTES_MAX} bytes"),
-                ));
-            }
-        }
+        let texts = PaymentTexts::new(self.description, &details)?;
         payment.condition = self.condition.map_or(Ok(Condition::default()), |one| one.to_condition())?;
         payment.ledger = self.ledger.map(Into::into);
         payment.code = self.code.map_or(payment.code, Code::new);
@@ -236,14 +228,18 @@ fn read_step(kind: StepKind, payment_id: TransferId, line: Object) -> Result<Pay
     Ok(NewStep::command(part.id.into(), payment_id, kind, portion))
 }
 
-/// The texts that are stored together, as the description of a payment's first head.
+/// The texts that are stored together, as the description of a payment's first head or of a label.
 #[derive(Default, Serialize, Deserialize)]
-struct Details {
-    reference: String,
-    metadata: BTreeMap<String, String>,
+pub(crate) struct Details {
+    pub(crate) reference: String,
+    pub(crate) metadata: BTreeMap<String, String>,
 }
 
 impl Details {
+    pub(crate) fn from_text(text: Option<&str>) -> Self {
+        text.and_then(|text| serde_json::from_str(text).ok()).unwrap_or_default()
+    }
+
     /// Returns JSON, or nothing if there are no details. Marks and invisible characters are escaped, because a stored
     /// description is normalised.
     fn to_text(&self) -> String {
@@ -263,7 +259,7 @@ impl Details {
     }
 }
 
-/// The texts of a new payment, as they are stored. Either may be empty.
+/// The texts of a new payment or label, as they are stored. Either may be empty.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct PaymentTexts {
     description: String,
@@ -278,6 +274,16 @@ impl std::fmt::Debug for PaymentTexts {
 }
 
 impl PaymentTexts {
+    pub(crate) fn new(description: String, details: &Details) -> Result<Self, FieldError> {
+        let details = details.to_text();
+        let limited =
+            [("description", "is", &description), ("metadata", "and the reference are, as JSON,", &details)];
+        if let Some((field, verb, _)) = limited.iter().find(|(.., text)| text.len() > DESCRIPTION_BYTES_MAX) {
+            return Err(FieldError::new(field, format!("{verb} longer than {DESCRIPTION_BYTES_MAX} bytes")));
+        }
+        Ok(Self { description, details })
+    }
+
     /// Returns whether there is nothing to store.
     pub fn is_empty(&self) -> bool {
         self.description.is_empty() && self.details.is_empty()
@@ -294,7 +300,7 @@ impl PaymentTexts {
     /// Returns an error if a text is beyond the limits of descriptions.
     pub fn descriptions(&self, chain: &[Transfer]) -> Result<Vec<Description>, FieldError> {
         let text_of = |transfer| match Mark::of(transfer) {
-            Some(Mark { role: Role::Details, .. }) => &self.details[..],
+            Some(Mark { role: Role::Details | Role::Label, .. }) => &self.details[..],
             Some(Mark { index: 0, .. }) => &self.description,
             Some(_) | None => "",
         };
@@ -307,7 +313,7 @@ fn minor_units(amount: Amount) -> MinorUnits<u128> {
 }
 
 responses! {
-    /// The result of creating, capturing, voiding or refunding a payment.
+    /// The result of a write to a payment or a label.
     struct PaymentResult of |outcome: &PaymentOutcome| {
         /// Nanoseconds since 1970
         timestamp: u64,
@@ -365,9 +371,10 @@ responses! {
         refunds: Vec<PaymentPart>,
     }
 
-    /// The payments with a reference, oldest first.
+    /// The payments and the labels with a reference, oldest first.
     struct PaymentPage {
         payments: Vec<PaymentResponse>,
+        labels: Vec<LabelResponse>,
         /// The cursor of the next page
         next: Option<String>,
     }
@@ -376,8 +383,8 @@ responses! {
 impl PaymentResponse {
     /// Describes a payment. `texts` are the descriptions of its [`PaymentTexts::transfer_ids`].
     pub fn new(payment: &Payment, texts: &[Option<String>]) -> Self {
-        let text = |index: usize| texts.get(index).cloned().flatten().unwrap_or_default();
-        let Details { reference, metadata } = serde_json::from_str(&text(1)).unwrap_or_default();
+        let text = |index: usize| texts.get(index)?.as_deref();
+        let Details { reference, metadata } = Details::from_text(text(1));
         let parts = |kind| payment.steps.iter().filter(|step| step.kind == kind).map(Into::into).collect();
         let legs = payment.terms.legs.iter().zip(payment.captured.iter().zip(&payment.refunded));
         let legs = legs.enumerate().map(|(index, (leg, (captured, refunded)))| PaymentLeg {
@@ -402,7 +409,7 @@ impl PaymentResponse {
             capture: payment.terms.reserved_for.is_none(),
             expires_at: payment.expires_at().map(fen_book::Timestamp::get),
             reference,
-            description: text(0),
+            description: text(0).unwrap_or_default().to_owned(),
             metadata,
             legs: legs.collect(),
             captures: parts(StepKind::Capture),

@@ -117,6 +117,7 @@ impl ItemCommandBuilder<'_> {
                     amount: Amount::new(amount),
                     terms: item.loan_terms.as_deref().cloned().unwrap_or_default(),
                     facts: OriginationData::default(),
+                    merchant: None,
                 }))
             } else {
                 LoanAction::Repay {

@@ -1,16 +1,19 @@
-//! Payments with legs, together with their texts. A cluster stores and reads those itself, and an embedded ledger has them in
+//! Payments with legs and labels, together with their texts. A cluster stores and reads those itself, and an embedded ledger has them in
 //! its customer file.
 
+use crate::customer::customer_accounts;
 use crate::description::create_described_transfers;
 use fen_book::{
     Account, AccountId, CreateTransferStatus, Timestamp, TimestampedStatus, Transfer, TransferId,
 };
 use fen_connection::{Connection, ConnectionError};
 use fen_customers::{CustomerFile, CustomerStore};
+use fen_json::labels::LabelResponse;
 use fen_json::payments::{PaymentResponse, PaymentTexts};
 use fen_ledger::Period;
+use fen_ledger::payment::label::{self, NewLabel, Subject};
 use fen_ledger::payment::{
-    self, PaymentBooks, PaymentCommand, PaymentOutcome, Quote, QuoteRequest, QuoteStatus, payment_id_of,
+    self, PaymentBooks, PaymentCommand, PaymentOutcome, Quote, QuoteRequest, QuoteStatus,
 };
 
 /// An embedded ledger that stores a payment's texts with its chain.
@@ -87,31 +90,76 @@ pub fn lookup_payment(
     id: TransferId,
 ) -> Result<Option<PaymentResponse>, ConnectionError> {
     let Some(payment) = books.lookup_payment(id)? else { return Ok(None) };
-    let texts = match file.map(|file| file.lookup_descriptions(&PaymentTexts::transfer_ids(id))) {
-        None | Some(Err(ConnectionError::Rejected(_))) => Vec::new(),
-        Some(texts) => texts?,
-    };
-    Ok(Some(PaymentResponse::new(&payment, &texts)))
+    Ok(Some(PaymentResponse::new(&payment, &readable_texts(file, &PaymentTexts::transfer_ids(id))?)))
 }
 
-/// Returns the ids of the payments that have a reference, oldest first.
+fn readable_texts(
+    file: Option<&dyn CustomerFile>,
+    ids: &[u128],
+) -> Result<Vec<Option<String>>, ConnectionError> {
+    match file.map(|file| file.lookup_descriptions(ids)) {
+        None | Some(Err(ConnectionError::Rejected(_))) => Ok(Vec::new()),
+        Some(texts) => texts,
+    }
+}
+
+/// Returns the account that has a subject's label.
+fn account_of(books: &dyn Connection, subject: Subject) -> Result<Option<AccountId>, ConnectionError> {
+    Ok(match subject {
+        Subject::Customer(customer) => customer_accounts(books, customer)?.first().map(|account| account.id),
+        Subject::Account(id) => Some(id),
+        Subject::Loan(id) => books.loan(id)?.and_then(|loan| loan.account_id.parse().ok()),
+    })
+}
+
+/// Sets a label on an embedded ledger.
+///
+/// # Errors
+/// Same as [`create_described_transfers`].
+pub fn put_label(
+    books: &dyn Connection,
+    file: &CustomerStore,
+    new: &NewLabel,
+    texts: &PaymentTexts,
+) -> Result<PaymentOutcome, ConnectionError> {
+    let account = account_of(books, new.subject)?;
+    payment::run_blocking(label::put(&DescribedBooks { books, file, texts }, new, account))
+}
+
+/// Returns a label with its texts, like [`lookup_payment`]. With `version`, only if that is its latest.
+///
+/// # Errors
+/// Same as [`Connection::read`].
+pub fn lookup_label(
+    books: &dyn Connection,
+    file: Option<&dyn CustomerFile>,
+    subject: Subject,
+    version: Option<TransferId>,
+) -> Result<Option<LabelResponse>, ConnectionError> {
+    let Some(account) = account_of(books, subject)? else { return Ok(None) };
+    let latest = payment::run_blocking(label::read_versions(books, subject, account))?.pop();
+    let Some(latest) = latest.filter(|latest| version.is_none_or(|id| id == latest.id)) else {
+        return Ok(None);
+    };
+    let text = readable_texts(file, &[latest.id.get()])?.pop().flatten();
+    Ok(Some(LabelResponse::new(subject, &latest, text.as_deref())))
+}
+
+/// Returns one transfer of each payment and label that has or had a reference, oldest first.
 ///
 /// # Errors
 /// Same as [`Connection::read`]. Also fails if a part of history cannot be read.
-pub fn find_by_reference(
-    books: &dyn Connection,
-    reference: &str,
-) -> Result<Vec<TransferId>, ConnectionError> {
-    let (mut ids, mut after) = (Vec::new(), None);
+pub fn find_by_reference(books: &dyn Connection, reference: &str) -> Result<Vec<Transfer>, ConnectionError> {
+    let (mut transfers, mut after) = (Vec::new(), None);
     loop {
         let found;
         (found, after) = books.find_transfers(payment::search_by_reference(reference), Period::All, after)?;
         if let Some(fault) = found.faults.first() {
             return Err(ConnectionError::Unreachable(fault.to_string()));
         }
-        ids.extend(found.transfers.iter().filter_map(payment_id_of));
+        transfers.extend(found.transfers);
         if after.is_none() {
-            return Ok(ids);
+            return Ok(transfers);
         }
     }
 }

@@ -79,6 +79,7 @@ fn draw_with_too_many_due_dates_passes_admission() {
         amount: Amount::new(100),
         terms: SpecifiedTerms { due_dates: Some(days(1_201)), ..SpecifiedTerms::default() },
         facts: OriginationData::default(),
+        merchant: None,
     };
     let action = LoanAction::Disburse(Box::new(opening));
     let operation =

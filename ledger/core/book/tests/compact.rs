@@ -298,6 +298,7 @@ fn operation(
                 score: 7,
                 ..OriginationData::default()
             },
+            merchant: None,
         };
         let action = LoanAction::Disburse(Box::new(opening));
         return LoanOperation { id, loan_id: LoanNumber(u128::from(loans) + 1), effective_on, act: action };

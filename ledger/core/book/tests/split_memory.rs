@@ -56,6 +56,7 @@ fn bank(customers: u128, borrowers: u128) -> Book {
                     amount: amount(),
                     terms,
                     facts,
+                    merchant: None,
                 };
                 let (id, act) = (customers + number, LoanAction::Disburse(Box::new(opening)));
                 loans.push(LoanOperation {

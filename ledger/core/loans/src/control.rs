@@ -237,6 +237,14 @@ pub struct TransferLeg {
     pub amount: Money,
 }
 
+impl TransferLeg {
+    /// Returns the transfer of an amount from one account to another, which runs the other way if the amount is negative.
+    pub fn signed(from: AccountSlot, to: AccountSlot, amount: Money) -> Self {
+        let (debit, credit) = if amount.is_positive() { (from, to) } else { (to, from) };
+        Self { debit, credit, amount: amount.max(-amount) }
+    }
+}
+
 /// Roles that are conventionally booked against each other: a provision against its expense, and accrued
 /// interest against income.
 pub(crate) const CONTRA_ROLE_PAIRS: [(Role, Role); 2] =

@@ -143,6 +143,8 @@ named! {
         DueDateOutOfRange = 360, "due_date_out_of_range";
         /// A backdated change would raise instalments that have already fallen due. Date it on or after the last of them.
         RaisesBilledInstalments = 365, "raises_billed_instalments";
+        /// A merchant's fee must be above zero and below the payout, and go to one of the bank's accounts that every shard has.
+        InvalidMerchantFee = 367, "invalid_merchant_fee";
         /// The number of instalments does not exceed the number already past, or all instalments are past.
         PeriodsMustExceedPast = 370, "periods_must_exceed_past";
         /// An explicit list of due dates cannot be extended without a period.

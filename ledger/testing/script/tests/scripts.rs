@@ -47,7 +47,7 @@ fn book_matches_golden_output_for_loans_agreements_and_deposits() {
 /// Statuses that no script can reach: loan events are never linked, a well-formed date is never out of range,
 /// and no scripted balance overflows 128 bits. The book's own tests cover customer records, closed
 /// periods, credit decisions and the override of a write-off.
-const UNREACHABLE_STATUSES: [&str; 13] = [
+const UNREACHABLE_STATUSES: [&str; 14] = [
     // A script pays its standing orders before it closes their day.
     "standing_instructions_due",
     "linked_event_failed",
@@ -62,6 +62,8 @@ const UNREACHABLE_STATUSES: [&str; 13] = [
     // Scripts cannot migrate loans. The tests of `fen_import::loans` reach these two.
     "migration_account_must_be_internal",
     "balances_do_not_fit_schedule",
+    // Scripts have no merchants. `cluster/tests/sharding/loan_payments.rs` reaches this one.
+    "invalid_merchant_fee",
     // `agreements/takings-loan.fen` reaches this one.
     "not_for_takings_loans",
 ];

@@ -199,6 +199,7 @@ impl Bank {
                 amount: Amount::new(100_000),
                 terms: SpecifiedTerms { periods: Some(periods), ..SpecifiedTerms::default() },
                 facts: OriginationData { decision: loan_id, ..OriginationData::default() },
+                merchant: None,
             };
             let (effective_on, act) =
                 (BusinessDate::new(self.today), LoanAction::Disburse(Box::new(opening)));

@@ -28,8 +28,19 @@ const SECTION_PLACEHOLDERS: [(&str, OperationArea); 9] = [
 /// The width at which an operation's line is wrapped.
 const LINE_WIDTH_MAX: usize = 150;
 
+/// Adds the help only if `fen exec` is the command that runs, because the schemas take longer than most commands.
+pub(super) trait ExecHelp {
+    fn with_exec_help(self) -> Self;
+}
+
+impl ExecHelp for clap::Command {
+    fn with_exec_help(self) -> Self {
+        self.defer(|command| command.after_help(render_help_text()))
+    }
+}
+
 /// Returns the text that follows the options.
-pub(super) fn render_help_text() -> String {
+fn render_help_text() -> String {
     SECTION_PLACEHOLDERS.into_iter().fold(HELP_TEMPLATE.to_owned(), |text, (placeholder, area)| {
         let operations = WriteOperation::ALL.iter().filter(|operation| operation.spec().area == area);
         let lines: Vec<String> = operations
@@ -91,6 +102,8 @@ Payments with legs:
   capture_payment, refund_payment: id, payment_id, amount or leg_amounts. Without either, all that is left
   void_payment: id, payment_id
   lookup_payments: ids, at most 100
+  put_label: id, one of customer_id, account_id and loan_id, reference, metadata
+  lookup_label: one of customer_id, account_id and loan_id
 
 Loans (fields in the line, or several events in "events"; optional fields are in parentheses):
   put_product: id, ledger, terms as in `fen schedule`, allocation {order, direction}, in_advance, prepayment,

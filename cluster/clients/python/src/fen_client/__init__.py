@@ -16,7 +16,7 @@ from . import models
 from .aio import AsyncClient
 from .client import Client, event_of
 from .errors import FenError, Incomplete, Refused, RequestError, Unreachable
-from .ids import customer_of, new_id, new_loan_id
+from .ids import customer_of, from_uuid, new_id, new_loan_id, to_uuid
 from .money import from_minor, to_minor
 from .records import Account, AccountFlags, Result, Results, Transfer, TransferFlags
 from .typed import Applied, PendingApproval, WriteResult
@@ -41,8 +41,10 @@ __all__ = [
     "customer_of",
     "event_of",
     "from_minor",
+    "from_uuid",
     "models",
     "new_id",
     "new_loan_id",
     "to_minor",
+    "to_uuid",
 ]

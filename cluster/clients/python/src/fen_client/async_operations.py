@@ -1193,6 +1193,54 @@ class AsyncOperations(ABC):
         )
         return await self._write(invocation, models.Confirmation)
 
+    async def lookup_label(
+        self,
+        *,
+        customer_id: Id | None = None,
+        account_id: Id | None = None,
+        loan_id: Id | None = None,
+    ) -> models.Label:
+        """Returns the reference and the metadata of a customer, an account or a loan.
+
+        customer_id: The customer's number. Give only one of the three.
+        account_id: The account.
+        loan_id: The loan.
+        """
+        invocation = Invocation(
+            Route("GET", "/v1/labels", "body"),
+            request=models.LookupLabelRequest(
+                customer_id=customer_id, account_id=account_id, loan_id=loan_id
+            ),
+        )
+        return await self._read(invocation, models.Label)
+
+    async def put_label(
+        self,
+        *,
+        id: Id,
+        account_id: Id | None = None,
+        customer_id: Id | None = None,
+        loan_id: Id | None = None,
+        metadata: dict[str, str] | None = None,
+        reference: str | None = None,
+        reason: str | None = None,
+    ) -> WriteResult[models.PaymentResult]:
+        """Sets the reference and the metadata of a customer, an account or a loan.
+
+        id: The idempotency key.
+        metadata: The application's own texts by name.
+        reference: The application's own text, such as an order number, by which the label can be found.
+        """
+        invocation = Invocation(
+            Route("POST", "/v1/labels", "first", ("status",), ("created", "exists",)),
+            request=models.PutLabelRequest(
+                id=id, account_id=account_id, customer_id=customer_id, loan_id=loan_id, metadata=metadata,
+                reference=reference
+            ),
+            reason=reason,
+        )
+        return await self._write(invocation, models.PaymentResult)
+
     async def set_limits(
         self,
         *,
@@ -1330,6 +1378,7 @@ class AsyncOperations(ABC):
         interest: models.InterestMethod | None = None,
         interest_accrual: models.InterestAccrual | None = None,
         later_draws: models.LaterDraws | None = None,
+        merchant: models.LoanMerchant | None = None,
         model_version: int | None = None,
         period: models.Period | None = None,
         periods: int | None = None,
@@ -1364,8 +1413,8 @@ class AsyncOperations(ABC):
                 decision=decision, down_payment_percent=down_payment_percent, due_dates=due_dates,
                 effective_on=effective_on, first_due_on=first_due_on, first_time_borrower=first_time_borrower,
                 flat_base=flat_base, grace=grace, interest=interest, interest_accrual=interest_accrual,
-                later_draws=later_draws, model_version=model_version, period=period, periods=periods, product_id=product_id,
-                region=region, rounding=rounding, score=score
+                later_draws=later_draws, merchant=merchant, model_version=model_version, period=period, periods=periods,
+                product_id=product_id, region=region, rounding=rounding, score=score
             ),
             reason=reason,
         )
@@ -2523,7 +2572,7 @@ class AsyncOperations(ABC):
         reference: str,
         after: str | None = None,
     ) -> models.PaymentPage:
-        """Finds the payments with a reference.
+        """Finds the payments and the labels with a reference.
 
         reference: The reference, exactly as it was given.
         after: The `next` cursor of the previous page.
@@ -2542,7 +2591,8 @@ class AsyncOperations(ABC):
         reference: str,
         after: str | None = None,
     ) -> AsyncIterator[models.Payment]:
-        """Iterates over the payments of all pages, with one request per page. Finds the payments with a reference.
+        """Iterates over the payments of all pages, with one request per page. Finds the payments and the labels with a
+        reference.
 
         reference: The reference, exactly as it was given.
         after: The `next` cursor of the previous page.

@@ -15,10 +15,11 @@ from enum import Enum
 from functools import cache
 from types import NoneType, UnionType
 from typing import Annotated, Any, Literal, TypeAlias, Union, get_args, get_origin, get_type_hints
+from uuid import UUID
 
 from .records import Account, Transfer
 
-Id: TypeAlias = Annotated[int, "digits"]
+Id: TypeAlias = Annotated[int, "id"]
 """An id of up to 128 bits."""
 Amount: TypeAlias = Annotated[int, "digits"]
 """Money in minor units. `to_minor` and `from_minor` convert from and to decimals."""
@@ -51,7 +52,7 @@ def encode(value: Any, hint: Any, path: str) -> Any:
             return value
         return None if value is None and NoneType in arguments else encode(value, arguments[0], path)
     if origin is Annotated:
-        return str(encode(value, int, path))
+        return str(value.int if hint == Id and isinstance(value, UUID) else encode(value, int, path))
     if origin is list and isinstance(value, Sequence) and not isinstance(value, str | bytes):
         return [encode(item, arguments[0], f"{path}[{index}]") for index, item in enumerate(value)]
     if origin is dict and isinstance(value, Mapping):

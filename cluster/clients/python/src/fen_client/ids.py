@@ -5,6 +5,7 @@ from __future__ import annotations
 import secrets
 import threading
 import time
+from uuid import UUID
 
 from .process import PerProcess
 
@@ -63,3 +64,13 @@ def customer_of(account_id: int) -> int:
     if not 0 < customer < _BANK:
         raise ValueError(f"{account_id} is not the id of a customer's account")
     return customer
+
+
+def from_uuid(uuid: UUID | str) -> int:
+    """The id with the 128 bits of a UUID. The typed methods also accept a `UUID` in place of an id."""
+    return UUID(str(uuid)).int
+
+
+def to_uuid(id: int) -> UUID:
+    """The UUID with the 128 bits of an id."""
+    return UUID(int=id)

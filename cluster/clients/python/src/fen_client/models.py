@@ -345,6 +345,7 @@ class AgreementStatus(OpenEnum):
     DUE_DATE_MUST_NOT_BE_PAST = "due_date_must_not_be_past"
     DUE_DATE_OUT_OF_RANGE = "due_date_out_of_range"
     RAISES_BILLED_INSTALMENTS = "raises_billed_instalments"
+    INVALID_MERCHANT_FEE = "invalid_merchant_fee"
     PERIODS_MUST_EXCEED_PAST = "periods_must_exceed_past"
     PERIOD_MUST_BE_KNOWN = "period_must_be_known"
     INSTALMENTS_PAID_IN_ADVANCE = "instalments_paid_in_advance"
@@ -757,6 +758,7 @@ class LoanStatus(OpenEnum):
     DUE_DATE_MUST_NOT_BE_PAST = "due_date_must_not_be_past"
     DUE_DATE_OUT_OF_RANGE = "due_date_out_of_range"
     RAISES_BILLED_INSTALMENTS = "raises_billed_instalments"
+    INVALID_MERCHANT_FEE = "invalid_merchant_fee"
     PERIODS_MUST_EXCEED_PAST = "periods_must_exceed_past"
     PERIOD_MUST_BE_KNOWN = "period_must_be_known"
     NOTHING_OWED = "nothing_owed"
@@ -1026,6 +1028,7 @@ class PaymentStatus(OpenEnum):
     CONDITION_ON_OTHER_ACCOUNT = "condition_on_other_account"
     EXCHANGE_NEEDS_IMMEDIATE_PAYMENT = "exchange_needs_immediate_payment"
     QUOTE_HAS_CHANGED = "quote_has_changed"
+    SUBJECT_NOT_FOUND = "subject_not_found"
     EXCHANGE_RATE_NOT_FOUND = "exchange_rate_not_found"
     EXCHANGE_RATE_IS_STALE = "exchange_rate_is_stale"
     LEDGERS_MUST_BE_DIFFERENT = "ledgers_must_be_different"
@@ -2098,6 +2101,7 @@ class DisburseRequest:
     interest: InterestMethod | None = None
     interest_accrual: InterestAccrual | None = None
     later_draws: LaterDraws | None = None
+    merchant: LoanMerchant | None = None
     model_version: int | None = None
     """The version of the credit model."""
     period: Period | None = None
@@ -2716,6 +2720,18 @@ class JournalLine:
 
 
 @dataclass(kw_only=True)
+class Label:
+    """The label of a customer, an account or a loan. Its texts are empty if they were erased or the caller may not read them."""
+    customer_id: Id | None
+    account_id: Id | None
+    loan_id: Id | None
+    timestamp: UInt64
+    """When it was last set, in nanoseconds since 1970."""
+    reference: str
+    metadata: dict[str, str]
+
+
+@dataclass(kw_only=True)
 class LateFee:
     """The fee for a late instalment."""
     after_days: int | None = None
@@ -2925,6 +2941,16 @@ class LoanEvents:
 
 
 @dataclass(kw_only=True)
+class LoanMerchant:
+    """The payee of a loan that pays for a purchase. The borrower's account receives nothing."""
+    account_id: Id
+    fee: Amount | None = None
+    """What the merchant pays for the financing. It is withheld from the payout, and does not change the debt."""
+    fee_account_id: Id | None = None
+    """The account that receives the fee: one of the bank's that every shard has."""
+
+
+@dataclass(kw_only=True)
 class LoanOutcome:
     """The result of a loan event."""
     timestamp: UInt64
@@ -3106,6 +3132,17 @@ class LoansReport:
     """The number of loans that are non-performing or written off."""
     bad: Amount
     """The amount outstanding or written off on the bad loans."""
+
+
+@dataclass(kw_only=True)
+class LookupLabelRequest:
+    """The arguments of `lookupLabel`."""
+    customer_id: Id | None = None
+    """The customer's number. Give only one of the three."""
+    account_id: Id | None = None
+    """The account."""
+    loan_id: Id | None = None
+    """The loan."""
 
 
 @dataclass(kw_only=True)
@@ -3453,8 +3490,9 @@ class PaymentLeg:
 
 @dataclass(kw_only=True)
 class PaymentPage:
-    """The payments with a reference, oldest first."""
+    """The payments and the labels with a reference, oldest first."""
     payments: list[Payment]
+    labels: list[Label]
     next: str | None
     """The cursor of the next page."""
 
@@ -3485,7 +3523,7 @@ class PaymentPromise:
 
 @dataclass(kw_only=True)
 class PaymentResult:
-    """The result of creating, capturing, voiding or refunding a payment."""
+    """The result of a write to a payment or a label."""
     timestamp: UInt64
     """Nanoseconds since 1970."""
     status: PaymentStatus
@@ -3796,6 +3834,20 @@ class PutDepositProductRequest:
     whole_units: Amount | None = None
     """Only whole multiples of this amount earn interest."""
     withholding: list[Withholding] | None = None
+
+
+@dataclass(kw_only=True)
+class PutLabelRequest:
+    """An application's own texts on one customer, account or loan. They replace the earlier ones."""
+    id: Id
+    """The idempotency key."""
+    account_id: Id | None = None
+    customer_id: Id | None = None
+    loan_id: Id | None = None
+    metadata: dict[str, str] | None = None
+    """The application's own texts by name."""
+    reference: str | None = None
+    """The application's own text, such as an order number, by which the label can be found."""
 
 
 @dataclass(kw_only=True)

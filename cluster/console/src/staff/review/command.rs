@@ -79,7 +79,7 @@ pub(super) fn agreement_operations(command: &Body) -> Vec<AgreementOperation> {
 /// Returns the accounts that a command names.
 pub(in crate::staff) fn named_accounts(command: &Body) -> Vec<AccountId> {
     let mut accounts: Vec<_> = agreement_operations(command).iter().map(|order| order.account_id).collect();
-    accounts.extend(loan_events(command).iter().filter_map(|event| event.act.account()));
+    accounts.extend(loan_events(command).iter().flat_map(|event| event.act.accounts()));
     if let Body::Transfers(transfers) = command {
         accounts.extend(transfers.iter().flat_map(|sent| [sent.debit_account_id, sent.credit_account_id]));
     } else if let Body::Limits(changes) = command {
@@ -188,6 +188,7 @@ fn describe_loan(books: &dyn Connection, operation: &LoanOperation) -> Event {
             books.products(vec![opening.product_id]).ok().and_then(|mut found| found.pop()??.product);
         let fixed = stored.map_or_default(|product| product.terms);
         event.add_account(messages.debt_collection.borrower, opening.account_id);
+        event.add_account(staff.to, opening.merchant.map_or_default(|merchant| merchant.account_id));
         event.add(staff.product, Some(show::product_link(&opening.product_id.to_string())));
         event.add(staff.rate, opening.terms.rate.or(fixed.rate).map(format_rate));
         event.add(staff.periods, opening.terms.periods.or(fixed.periods));

@@ -151,7 +151,7 @@ impl<'a> LostShardStepCollector<'a> {
         let responses = split_outcomes(machine.apply(position, batch, ResponseRecipient::Client)?.0);
         for (command, response) in commands.iter().zip(responses.unwrap_or_default()) {
             let body = command.body.get(steps::STEP_HEADER_BYTES..).unwrap_or_default();
-            if command.kind == kind::TRANSACTION_STEPS {
+            if unwrap_command(command).0 == kind::TRANSACTION_STEPS {
                 for (step, transaction) in self.steps_with_lost_shard(command) {
                     if machine.books().commit_time(transaction.attempt)?.is_some() {
                         self.add_committed_chain(transaction, time);
@@ -192,8 +192,9 @@ impl<'a> LostShardStepCollector<'a> {
 
     /// Returns a command's steps after the first round, of the transactions in which the lost shard takes part.
     fn steps_with_lost_shard(&self, command: &PackedCommand) -> Vec<(Step, Transaction)> {
-        let body = (command.kind == kind::TRANSACTION_STEPS).then_some(&command.body);
-        let mut steps = body.and_then(|body| decode_steps(body)).unwrap_or_default();
+        let (number, body) = unwrap_command(command);
+        let mut steps =
+            (number == kind::TRANSACTION_STEPS).then(|| decode_steps(body)).flatten().unwrap_or_default();
         steps.retain(|(_, transaction)| transaction.participants().contains(&self.lost_shard));
         steps
     }

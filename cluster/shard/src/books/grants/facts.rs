@@ -195,7 +195,8 @@ impl AuthorisationFacts for LedgerFacts<'_> {
             return None;
         }
         let own_account = || loans.loan(event.loan_id, accounts).map(|loan| loan.account_id);
-        let account = event.act.account().filter(|account| !account.is_zero()).or_else(own_account)?;
+        let account =
+            event.act.payment_account().filter(|account| !account.is_zero()).or_else(own_account)?;
         Some((account, event.act.amount()?))
     }
 

@@ -29,7 +29,7 @@ fn describe_reschedule(change: &Reschedule) -> String {
 impl KnownState {
     /// Returns the account named by a loan operation, or else the loan's own repayment account.
     fn loan_operation_account(&self, operation: &LoanOperation) -> u128 {
-        let specified = operation.act.account().map_or(0, AccountId::get);
+        let specified = operation.act.payment_account().map_or(0, AccountId::get);
         let loan_account =
             || self.loans.get(&operation.loan_id).and_then(|loan| loan.account_id.parse().ok());
         if specified == 0 { loan_account().unwrap_or(0) } else { specified }
@@ -48,7 +48,10 @@ impl KnownState {
         if let Some(payment) = operation.act.payment_direction() {
             let change =
                 if payment == PaymentDirection::Collected { amount.saturating_neg() } else { amount };
-            let mut effects = self.balance_effects(&[(account, change)].into());
+            let fee = operation.act.merchant().and_then(|merchant| merchant.fee);
+            let fee = fee.map(|(account, fee)| (account.get(), saturating_to_i128(fee)));
+            let change = change.saturating_sub(fee.map_or(0, |(_, fee)| fee));
+            let mut effects = self.balance_effects(&[(account, change)].into_iter().chain(fee).collect());
             let settled = owed.filter(|_| operation.act.debt_change() == Some(DebtChange::Derecognised));
             effects.extend(settled.map(|owed| {
                 Effect::new(

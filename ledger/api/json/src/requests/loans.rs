@@ -13,7 +13,7 @@ use crate::terms::{LoanTerms, Period};
 use crate::values::{BookingDate, Date, Id, Money, MoneyOrDue, Named, Percentage};
 use fen_book::loan::allocation::InAdvance;
 use fen_book::loan::event::{ChargeKind, WaivedDebtKind};
-use fen_book::loan::order::{self, LoanAction, LoanOperation, Opening, OriginationData};
+use fen_book::loan::order::{self, LoanAction, LoanOperation, Merchant, Opening, OriginationData};
 use fen_ledger::{LoanNumber, ProductNumber};
 use schemars::JsonSchema;
 use serde::Deserialize;
@@ -97,6 +97,7 @@ fn opening(
             is_first_time_borrower: facts.first_time_borrower.unwrap_or_default(),
             collateral: facts.collateral.unwrap_or_default().0,
         },
+        merchant: own.merchant.as_ref().map(LoanMerchant::to_merchant).transpose()?,
     }))
 }
 
@@ -115,7 +116,10 @@ pub(super) struct OpenLine {
 impl Request<NewLoan> for OpenLine {
     fn build(self, And(event, details): NewLoan) -> Result<Operation, FieldError> {
         let Self { product_id, account_id, amount } = self;
-        Ok(event.with(LoanAction::OpenLine(opening(details, &Disburse { product_id, account_id, amount })?)))
+        Ok(event.with(LoanAction::OpenLine(opening(
+            details,
+            &Disburse { product_id, account_id, amount, merchant: None },
+        )?)))
     }
 }
 
@@ -126,6 +130,30 @@ pub(super) struct Disburse {
     /// The borrower's account; required for a new loan.
     account_id: Option<Id>,
     amount: Money,
+    merchant: Option<LoanMerchant>,
+}
+
+/// The payee of a loan that pays for a purchase. The borrower's account receives nothing.
+#[derive(Deserialize, JsonSchema)]
+struct LoanMerchant {
+    account_id: Id,
+    /// What the merchant pays for the financing. It is withheld from the payout, and does not change the debt.
+    fee: Option<Money>,
+    /// The account that receives the fee: one of the bank's that every shard has.
+    fee_account_id: Option<Id>,
+}
+
+impl LoanMerchant {
+    fn to_merchant(&self) -> Result<Merchant, FieldError> {
+        let fee = match (self.fee_account_id, self.fee.filter(|fee| !fee.0.is_zero())) {
+            (_, None) => None,
+            (Some(account), Some(fee)) => Some((account.into(), fee.0)),
+            (None, Some(_)) => {
+                return Err(FieldError::new("merchant.fee_account_id", "is required with a fee"));
+            }
+        };
+        Ok(Merchant { account_id: self.account_id.into(), fee })
+    }
 }
 
 impl Request<NewLoan> for Disburse {
@@ -380,6 +408,14 @@ pub(crate) fn write_loan_command(out: &mut CommandFields, event: &LoanOperation)
     }
     if let Some(amount) = event.act.amount() {
         out.text("amount", amount);
+    }
+    if let Some(merchant) = event.act.merchant() {
+        let mut fields = CommandFields::default();
+        fields.text("account_id", merchant.account_id);
+        if let Some((account_id, fee)) = merchant.fee {
+            fields.text("fee", fee).text("fee_account_id", account_id);
+        }
+        out.object("merchant", fields);
     }
     if let Some(event_id) = event.act.referenced_event_id() {
         out.text("event_id", event_id);

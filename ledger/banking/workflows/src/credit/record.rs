@@ -303,6 +303,7 @@ fn build_disbursement_command(
             is_first_time_borrower: case.first_time_borrower.unwrap_or_default(),
             ..OriginationData::default()
         },
+        merchant: None,
     };
     let act = LoanAction::Disburse(Box::new(opening));
     Some(LoanOperation {

@@ -247,6 +247,7 @@ impl DecidedLoan {
         };
         let matches_decision = self.decision.is_approval()
             && opening.facts.decision == self.decision.id
+            && opening.merchant.is_none()
             && opening.amount == self.decision.amount;
         (!matches_decision).then_some(AgreementStatus::LoanIsNotAsDecided)
     }

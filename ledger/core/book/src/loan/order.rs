@@ -5,7 +5,7 @@ pub use fen_loans::record::OriginationData;
 pub use fen_primitives::bank_ids::correction_id;
 
 use crate::bank_ids::is_correction_id;
-use crate::codec::FieldReader;
+use crate::codec::{Field, FieldReader, FieldWriter};
 use crate::layout;
 use crate::quantity::{AccountId, Amount, BusinessDate};
 use crate::{Behaviour, LoanNumber, ProductNumber};
@@ -24,13 +24,15 @@ pub const ALL_AMOUNTS_DUE: Amount = Amount::new(u128::MAX - 1);
 /// The numbers of the operations that open a credit line or loan. See [`LoanAction::number`].
 const TAG_OPEN_CREDIT_LINE: u16 = 1;
 const TAG_DISBURSE: u16 = 2;
+/// Precedes the action of an operation that has a merchant.
+const TAG_MERCHANT: u16 = 0x4002;
 
 /// The terms of a new loan or credit line.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub struct Opening {
     /// The id of the loan's product.
     pub product_id: ProductNumber,
-    /// The borrower's account, to which the loan is disbursed.
+    /// The borrower's account, to which the loan is disbursed unless it has a merchant.
     pub account_id: AccountId,
     /// The amount of the whole loan, of one draw, or of the credit line.
     pub amount: Amount,
@@ -38,6 +40,18 @@ pub struct Opening {
     pub terms: SpecifiedTerms,
     /// The origination data to store with the loan.
     pub facts: OriginationData,
+    /// The payee of a disbursement that pays for a purchase.
+    pub merchant: Option<Merchant>,
+}
+
+/// The account that receives a disbursement instead of the borrower's.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Merchant {
+    /// The account, which may be on any shard.
+    pub account_id: AccountId,
+    /// One of the bank's accounts that every shard has, and the part of the payout that it receives. The fee is the
+    /// merchant's cost, and changes nothing about the loan.
+    pub fee: Option<(AccountId, Amount)>,
 }
 
 /// A loan that began in another system.
@@ -426,6 +440,23 @@ impl LoanAction {
         self.facts().account
     }
 
+    /// Returns the merchant of a disbursement, if it has one.
+    pub fn merchant(&self) -> Option<&Merchant> {
+        self.opening()?.merchant.as_ref()
+    }
+
+    /// Returns the specified account that is debited or credited, if any. It differs from [`Self::account`] for a merchant.
+    pub fn payment_account(&self) -> Option<AccountId> {
+        self.merchant().map(|merchant| merchant.account_id).or_else(|| self.account())
+    }
+
+    /// Returns all specified accounts.
+    pub fn accounts(&self) -> impl Iterator<Item = AccountId> + use<> {
+        let merchant = self.merchant();
+        let fee_account = merchant.and_then(|merchant| Some(merchant.fee?.0));
+        [self.account(), merchant.map(|merchant| merchant.account_id), fee_account].into_iter().flatten()
+    }
+
     /// Returns the direction in which the action moves its amount, if it moves money.
     pub fn payment_direction(&self) -> Option<PaymentDirection> {
         self.facts().payment_direction
@@ -466,7 +497,9 @@ impl LoanAction {
                 Self::OpenLine(existing) | Self::Disburse(existing),
                 Self::OpenLine(new) | Self::Disburse(new),
             ) => {
-                if existing.terms == new.terms {
+                if existing.merchant != new.merchant {
+                    Status::ExistsWithDifferentFields
+                } else if existing.terms == new.terms {
                     Status::ExistsWithDifferentFacts
                 } else {
                     Status::ExistsWithDifferentTerms
@@ -560,8 +593,33 @@ fn reschedule_event(change: &Reschedule) -> Option<EventKind> {
     })
 }
 
-layout!(LoanOperation { id, loan_id, effective_on, act });
-layout!(Opening { product_id, account_id, amount, terms, facts });
+impl Field for LoanOperation {
+    fn write(&self, writer: &mut FieldWriter) {
+        writer.put(&(self.id, self.loan_id, self.effective_on));
+        if let Some(merchant) = self.act.merchant() {
+            writer.put(&(TAG_MERCHANT, *merchant));
+        }
+        writer.put(&self.act);
+    }
+
+    fn read(reader: &mut FieldReader<'_>) -> Option<Self> {
+        let (id, loan_id, effective_on) = reader.get()?;
+        Some(Self { id, loan_id, effective_on, act: read_action(reader)? })
+    }
+}
+
+fn read_action(reader: &mut FieldReader<'_>) -> Option<LoanAction> {
+    if reader.clone().u16()? != TAG_MERCHANT {
+        return reader.get();
+    }
+    // Only a disbursement may have a merchant.
+    let (_, merchant, LoanAction::Disburse(mut opening)): (u16, _, _) = reader.get()? else { return None };
+    opening.merchant = Some(merchant);
+    Some(LoanAction::Disburse(opening))
+}
+
+layout!(Opening { product_id, account_id, amount, terms, facts; merchant: None });
+layout!(Merchant { account_id, fee });
 layout!(Migration { opening, migration_account_id, balances });
 layout!(Reschedule { shift, rate, periods, first_due_on, period, is_reamortisation });
 
@@ -594,5 +652,8 @@ pub(super) fn read_event_and_reversed_id(reader: &mut FieldReader<'_>) -> Option
     if matches!(reader.clone().u16()?, TAG_OPEN_CREDIT_LINE | TAG_DISBURSE) {
         return reader.get::<(u16, Opening)>().map(|_| (id, None));
     }
-    Some((id, if let LoanAction::Reverse { event_id } = reader.get()? { Some(event_id) } else { None }))
+    Some((
+        id,
+        if let LoanAction::Reverse { event_id } = read_action(reader)? { Some(event_id) } else { None },
+    ))
 }

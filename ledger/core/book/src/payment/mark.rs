@@ -66,6 +66,10 @@ fen_terms::named! {
         Proceeds = 13, "proceeds";
         /// Takes back a part of that.
         ReturnedProceeds = 14, "returned_proceeds";
+        /// Is a version of the label of a customer, an account or a loan, and belongs to no payment.
+        Label = 15, "label";
+        /// Has the id of the request that added the version.
+        LabelKey = 16, "label_key";
     }
 }
 
@@ -75,7 +79,7 @@ impl Role {
         matches!(
             self,
             Self::Details | Self::Condition | Self::CaptureHead | Self::VoidHead | Self::RefundHead
-        )
+        ) || matches!(self, Self::Label | Self::LabelKey)
     }
 
     /// Returns whether the transfer has the amount of one leg.
@@ -132,6 +136,7 @@ impl Mark {
 pub fn payment_id_of(transfer: &Transfer) -> Option<TransferId> {
     let Mark { role, index, .. } = Mark::of(transfer)?;
     Some(match role {
+        Role::Label | Role::LabelKey => return None,
         Role::Reservation if transfer.pending_id.is_zero() => member_id(transfer.id, index),
         Role::Reservation => member_id(transfer.pending_id, index),
         Role::Details | Role::Condition | Role::CaptureHead | Role::VoidHead | Role::RefundHead => {
@@ -162,6 +167,11 @@ pub fn head_id(payment: TransferId, step_number: u8) -> TransferId {
 /// Returns the id of the void that stands for a reservation's expiry in a ledger that was rebuilt from an export.
 pub fn imported_expiry_id(reservation: TransferId) -> TransferId {
     derive_id(reservation, 512)
+}
+
+/// Returns the id of a version of the label on the object of a kind with this id. Applied to that id, it returns the object's.
+pub fn label_id(object: u128, kind: u8, version: u8) -> TransferId {
+    derive_id(TransferId::new(object), u64::from(u16::from_be_bytes([kind, version])).saturating_add(1_024))
 }
 
 /// Returns an id with the same time bits and the same home. Deriving it again gives the original.

@@ -150,6 +150,7 @@ impl Bank {
             amount: self.amount(),
             terms: if self.rng.once_in(20) { self.terms() } else { SpecifiedTerms::default() },
             facts: OriginationData::default(),
+            merchant: None,
         }
     }
 

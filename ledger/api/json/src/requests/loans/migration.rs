@@ -95,6 +95,7 @@ impl Request<NewLoan> for MigrateLoan {
             product_id: Some(self.product_id),
             account_id: Some(self.account_id),
             amount: self.amount,
+            merchant: None,
         };
         Ok(event.with(LoanAction::Migrate(Box::new(Migration {
             opening: *opening(details, &draw)?,

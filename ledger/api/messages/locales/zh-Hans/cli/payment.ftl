@@ -5,6 +5,9 @@ cli-payment-metadata-format = 格式为 名称=内容
 cli-payment-not-found = 付款 { $payment } 不存在
 cli-payment-none-found = 没有使用此参考号的付款。
 cli-payment-payment = 付款
+cli-payment-customer = 客户
+cli-payment-account = 账户
+cli-payment-loan = 贷款
 cli-payment-state = 状态
 cli-payment-reserved = 预留中
 cli-payment-reference = 参考号

@@ -84,6 +84,7 @@ cli-status-quote_must_not_precede_business_date = 试算日期不能早于营业
 cli-status-loan_in_non_accrual = 非应计贷款不能再提款
 cli-status-exceeds_draws = 超出允许的提款次数
 cli-status-raises_billed_instalments = 追溯变更会提高已到期的分期金额；生效日不能早于最近一个还款日
+cli-status-invalid_merchant_fee = 商户手续费须大于零且小于放款额，并计入每个分片都有的银行内部账户
 cli-status-day_already_closed = 该日已日结
 cli-status-customer_may_not_pay = 客户状态不允许付款
 cli-status-customer_is_closed = 客户已销户

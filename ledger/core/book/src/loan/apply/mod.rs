@@ -28,7 +28,7 @@ use crate::quantity::{AccountSlot, Amount, Code, Timestamp, TransferId};
 use crate::remote_account::RemoteAccount;
 use fen_loans::codes::{CONTROL_CODE, EVENT_CODE};
 use fen_loans::compact::PrecalculatedRepayment;
-use fen_loans::control::{Position, Role, control_account};
+use fen_loans::control::{Position, Role, TransferLeg, control_account};
 use fen_loans::money::Money;
 use fen_loans::product::Product;
 use fen_loans::product_status::ProductStatus;
@@ -333,6 +333,9 @@ impl Book {
         if !plan.sale_gain.is_zero() {
             change[Role::Sold] -= plan.sale_gain;
         }
+        if let Some((_, fee)) = plan.merchant_fee {
+            change[Role::Principal] -= fee;
+        }
         let relief = self.adjust_for_provision_relief(operation.loan_id, &mut change);
         (change, relief)
     }
@@ -346,7 +349,8 @@ impl Book {
         timestamp: Timestamp,
         context: &CommandContext<'_>,
     ) -> Result<(), LoanStatus> {
-        let extra_final_leg = self.sale_gain_or_loss_leg(plan, timestamp, context)?;
+        let extra_final_leg =
+            self.sale_gain_or_loss_leg(plan, timestamp, context)?.or_else(|| self.merchant_fee_leg(plan));
         let (change, relief) = self.posted_change(operation, plan);
         // The legs of a remote account are posted against the clearing account of the two shards.
         let leg = context.cross_shard.remote_account.as_ref().and_then(|remote| remote.legs.first());
@@ -369,6 +373,13 @@ impl Book {
         };
         self.record_relief_reduction(plan.product_id, operation.loan_id, relief);
         Ok(())
+    }
+
+    /// Returns the transfer that pays a merchant's fee out of the principal, or takes it back.
+    fn merchant_fee_leg(&self, plan: &LoanPlan) -> Option<TransferLeg> {
+        let (account, fee) = plan.merchant_fee?;
+        let slots = &self.loans.products[&plan.product_id].control_account_slots;
+        Some(TransferLeg::signed(slots[usize::from(Role::Principal.number())], account, fee))
     }
 
     /// Marks an event's id as permanently rejected if the rejection depends on current account state, such as a

@@ -40,10 +40,6 @@ impl Book {
             (account.ledger, account.code) == (ledger, code)
         });
         let result = result.ok_or(LoanStatus::ControlAccountExists)?;
-        Ok(Some(if gain.is_positive() {
-            TransferLeg { debit: buyers, credit: result, amount: gain }
-        } else {
-            TransferLeg { debit: result, credit: buyers, amount: -gain }
-        }))
+        Ok(Some(TransferLeg::signed(buyers, result, gain)))
     }
 }

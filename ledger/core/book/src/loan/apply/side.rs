@@ -58,7 +58,7 @@ impl Book {
         };
         let event = reversed.as_ref().unwrap_or(operation);
         let is_collected = event.act.payment_direction()? == PaymentDirection::Collected;
-        let stated = event.act.account().filter(|account| !account.is_zero());
+        let stated = event.act.payment_account().filter(|account| !account.is_zero());
         Some(LoanPayment {
             account: stated.or_else(|| self.borrower_of(event.loan_id))?,
             is_debit: is_collected == reversed.is_none(),

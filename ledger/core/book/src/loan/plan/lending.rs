@@ -185,6 +185,7 @@ impl LoanPlanner<'_> {
             control_account_change: run.control_account_position(),
             unbilled_interest_increase: Money::ZERO,
             sale_gain: Money::ZERO,
+            merchant_fee: None,
             external_account_change,
             remote_payee: None,
             today,

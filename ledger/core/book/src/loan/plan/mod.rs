@@ -4,6 +4,7 @@
 mod legacy;
 mod lending;
 mod limits;
+mod merchant;
 mod migration;
 mod replay;
 mod state;
@@ -43,6 +44,8 @@ pub(crate) struct LoanPlan {
     pub(crate) unbilled_interest_increase: Money,
     /// The increase in the gain on the loan's sale, which is credited outside the control accounts.
     pub(crate) sale_gain: Money,
+    /// The account that is credited (positive) with a merchant's fee, which is a part of the payout.
+    pub(crate) merchant_fee: Option<(AccountSlot, Money)>,
     /// The external account and the amount debited (positive) or credited (negative).
     pub(crate) external_account_change: Option<(AccountSlot, Money)>,
     /// In behaviour version 6, the account on another shard that is owed the credit. The external account is then the
@@ -109,6 +112,7 @@ impl LoanPlan {
             control_account_change,
             unbilled_interest_increase: Money::ZERO,
             sale_gain: Money::ZERO,
+            merchant_fee: None,
             external_account_change,
             remote_payee: None,
             today,
@@ -231,7 +235,11 @@ impl LoanPlanner<'_> {
         } else if let LoanAction::OpenLine(opening) = &operation.act {
             self.plan_credit_line(operation, opening, amount, today)
         } else if let LoanAction::Disburse(opening) = &operation.act {
-            self.plan_draw(operation, opening, amount, on, today)
+            let plan = self.plan_draw(operation, opening, amount, on, today)?;
+            match &opening.merchant {
+                Some(merchant) => self.with_merchant(plan, merchant),
+                None => Ok(plan),
+            }
         } else if let LoanAction::Migrate(migration) = &operation.act {
             self.plan_migration(operation, migration, amount, today)
         } else if let LoanAction::Reverse { event_id } = &operation.act {
@@ -359,7 +367,10 @@ impl LoanPlanner<'_> {
         let external = direction
             .map(|direction| (account, if direction == PaymentDirection::PaidOut { moved } else { -moved }));
         let plan = LoanPlan::for_expanded_loan(loan, &evaluation, external, Some(event_id), today);
-        Ok(LoanPlan { remote_payee, ..plan })
+        match reversed.act.merchant() {
+            Some(merchant) => self.with_merchant(plan, merchant),
+            None => Ok(LoanPlan { remote_payee, ..plan }),
+        }
     }
 
     fn plan_event(
@@ -405,6 +416,7 @@ impl LoanPlanner<'_> {
                 control_account_change: control_account_change.to_position(),
                 unbilled_interest_increase: Money::ZERO,
                 sale_gain: Money::ZERO,
+                merchant_fee: None,
                 external_account_change,
                 remote_payee: None,
                 today,

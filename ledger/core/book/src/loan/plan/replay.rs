@@ -16,8 +16,9 @@ use fen_loans::record::Loan;
 impl LoanPlan {
     /// Returns whether the postings to the product's control accounts offset those to other accounts.
     fn is_balanced(&self) -> bool {
-        let external = self.external_account_change.map_or(Money::ZERO, |(_, money)| money);
-        (self.control_account_change.sum() + external - self.sale_gain).is_zero()
+        let [external, fee] = [self.external_account_change, self.merchant_fee]
+            .map(|one| one.map_or(Money::ZERO, |(_, money)| money));
+        (self.control_account_change.sum() + external - self.sale_gain - fee).is_zero()
     }
 }
 

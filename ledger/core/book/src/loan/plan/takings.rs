@@ -35,6 +35,7 @@ impl LoanPlanner<'_> {
             control_account_change: change.control_account_change,
             unbilled_interest_increase: Money::ZERO,
             sale_gain: change.sale_gain,
+            merchant_fee: None,
             external_account_change,
             remote_payee,
             today,

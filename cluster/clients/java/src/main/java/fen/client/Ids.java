@@ -2,6 +2,7 @@ package fen.client;
 
 import java.math.BigInteger;
 import java.security.SecureRandom;
+import java.util.UUID;
 
 /** Time-ordered 128-bit ids, which keep the ledger's indexes compact, and ids in a customer's slot. */
 public final class Ids {
@@ -46,6 +47,19 @@ public final class Ids {
      */
     public static BigInteger nextLoan(BigInteger accountId) {
         return customerOf(accountId).shiftLeft(64).or(new BigInteger(64, RANDOM));
+    }
+
+    /** The id with the 128 bits of a UUID. */
+    public static BigInteger fromUuid(UUID uuid) {
+        return new BigInteger(uuid.toString().replace("-", ""), 16);
+    }
+
+    /** The UUID with the 128 bits of an id. */
+    public static UUID toUuid(BigInteger id) {
+        if (id.signum() < 0 || id.bitLength() > 128) {
+            throw new IllegalArgumentException(id + " is not an unsigned integer of at most 128 bits");
+        }
+        return new UUID(id.shiftRight(64).longValue(), id.longValue());
     }
 
     /** The number of an account's customer: the upper 64 bits of the id, or the whole id if those are zero. */

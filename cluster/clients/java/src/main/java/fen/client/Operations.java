@@ -577,6 +577,32 @@ public abstract class Operations {
         return Invocation.write(() -> call.body(Confirmation.class));
     }
 
+    /** Returns the reference and the metadata of a customer, an account or a loan. */
+    public Label lookupLabel() {
+        return lookupLabel(LookupLabelRequest.builder().build());
+    }
+
+    /** Returns the reference and the metadata of a customer, an account or a loan. */
+    public Label lookupLabel(LookupLabelRequest request) {
+        Invocation call = new Invocation(transport, "GET", "/v1/labels").request(request);
+        return call.body(Label.class);
+    }
+
+    /** Sets the reference and the metadata of a customer, an account or a loan. */
+    public WriteResult<PaymentResult> putLabel(PutLabelRequest request) {
+        return putLabel(request, null);
+    }
+
+    /**
+     * Sets the reference and the metadata of a customer, an account or a loan. The approver and the audit log see
+     * <code>reason</code>.
+     */
+    public WriteResult<PaymentResult> putLabel(PutLabelRequest request, String reason) {
+        Invocation call = new Invocation(transport, "POST", "/v1/labels").request(request).reason(reason)
+                .statuses(List.of("status"), List.of("created", "exists"));
+        return Invocation.write(() -> call.first(PaymentResult.class));
+    }
+
     /** Changes the limits of accounts. */
     public WriteResult<List<LimitOutcome>> setLimits(SetLimitsRequest request) {
         return setLimits(request, null);
@@ -1167,13 +1193,16 @@ public abstract class Operations {
         return Invocation.write(() -> call.first(PaymentResult.class));
     }
 
-    /** Finds the payments with a reference. */
+    /** Finds the payments and the labels with a reference. */
     public PaymentPage findPayments(FindPaymentsRequest request) {
         Invocation call = new Invocation(transport, "GET", "/v1/payments").request(request);
         return call.body(PaymentPage.class);
     }
 
-    /** Iterates over the payments of all pages, with one request per page. Finds the payments with a reference. */
+    /**
+     * Iterates over the payments of all pages, with one request per page. Finds the payments and the labels with a
+     * reference.
+     */
     public Iterable<Payment> iterPayments(FindPaymentsRequest request) {
         Invocation call = new Invocation(transport, "GET", "/v1/payments").request(request);
         return call.paged("payments", Payment.class);

@@ -97,7 +97,7 @@ public final class Driver {
                 Map<String, Object> fields = Json.object(Json.parse(argument));
                 String op = (String) fields.remove("op");
                 List<?> outcomes = (List<?>) client.execute(op, fields).get("results");
-                return outcomes.stream().map(outcome -> (String) Json.object(outcome).get("status")).toList();
+                return outcomes.stream().map(outcome -> String.valueOf(Json.object(outcome).get("status"))).toList();
             case "feed":
                 List<String> ids = new ArrayList<>();
                 client.feed("", Map.of("follow", false, "code", argument),
@@ -108,6 +108,9 @@ public final class Driver {
                 client.feed("", Map.of(), change -> events.add((String) change.get("change")) && !argument.equals(change.get("change")),
                         (shard, isUp) -> events.add(shard + (isUp ? " up" : " down")));
                 return events;
+            case "uuid":
+                BigInteger bits = Ids.fromUuid(java.util.UUID.fromString(argument));
+                return List.of(bits.toString(), Ids.toUuid(bits).toString());
             case "loan_ids":
                 BigInteger borrower = new BigInteger(argument);
                 return Stream.of(Ids.nextLoan(borrower), Ids.nextLoan(borrower), Ids.next(borrower)).map(BigInteger::toString).toList();

@@ -29,6 +29,7 @@ import java.util.Objects;
  * @param interest May be null.
  * @param interestAccrual May be null.
  * @param laterDraws May be null.
+ * @param merchant May be null.
  * @param modelVersion The version of the credit model. May be null.
  * @param period May be null.
  * @param periods The number of instalments. May be null.
@@ -58,6 +59,7 @@ public record DisburseRequest(
         InterestMethod interest,
         @Wire("interest_accrual") InterestAccrual interestAccrual,
         @Wire("later_draws") LaterDraws laterDraws,
+        LoanMerchant merchant,
         @Wire("model_version") Long modelVersion,
         Period period,
         Integer periods,
@@ -92,6 +94,7 @@ public record DisburseRequest(
         private InterestMethod interest;
         private InterestAccrual interestAccrual;
         private LaterDraws laterDraws;
+        private LoanMerchant merchant;
         private Long modelVersion;
         private Period period;
         private Integer periods;
@@ -212,6 +215,11 @@ public record DisburseRequest(
             return this;
         }
 
+        public Builder merchant(LoanMerchant value) {
+            this.merchant = value;
+            return this;
+        }
+
         /** The version of the credit model. */
         public Builder modelVersion(long value) {
             this.modelVersion = value;
@@ -259,8 +267,8 @@ public record DisburseRequest(
             Objects.requireNonNull(amount, "amount is required");
             return new DisburseRequest(id, loanId, amount, accountId, amortisation, annualRate, collateral, dailyRate,
                     dayCount, decision, downPaymentPercent, dueDates, effectiveOn, firstDueOn, firstTimeBorrower, flatBase,
-                    grace, interest, interestAccrual, laterDraws, modelVersion, period, periods, productId, region,
-                    rounding, score);
+                    grace, interest, interestAccrual, laterDraws, merchant, modelVersion, period, periods, productId,
+                    region, rounding, score);
         }
     }
 }

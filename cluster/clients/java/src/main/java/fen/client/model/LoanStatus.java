@@ -72,6 +72,7 @@ public enum LoanStatus implements WireEnum {
     DUE_DATE_MUST_NOT_BE_PAST("due_date_must_not_be_past"),
     DUE_DATE_OUT_OF_RANGE("due_date_out_of_range"),
     RAISES_BILLED_INSTALMENTS("raises_billed_instalments"),
+    INVALID_MERCHANT_FEE("invalid_merchant_fee"),
     PERIODS_MUST_EXCEED_PAST("periods_must_exceed_past"),
     PERIOD_MUST_BE_KNOWN("period_must_be_known"),
     NOTHING_OWED("nothing_owed"),

@@ -4,10 +4,11 @@ package fen.client.model;
 import java.util.List;
 
 /**
- * The payments with a reference, oldest first.
+ * The payments and the labels with a reference, oldest first.
  * @param next The cursor of the next page. May be null.
  */
 public record PaymentPage(
         List<Payment> payments,
+        List<Label> labels,
         String next) {
 }

@@ -3,7 +3,7 @@ package fen.client.model;
 
 
 /**
- * The result of creating, capturing, voiding or refunding a payment.
+ * The result of a write to a payment or a label.
  * @param timestamp Nanoseconds since 1970.
  * @param leg The index of the leg that was rejected. May be null.
  */

@@ -111,6 +111,7 @@ public enum PaymentStatus implements WireEnum {
     CONDITION_ON_OTHER_ACCOUNT("condition_on_other_account"),
     EXCHANGE_NEEDS_IMMEDIATE_PAYMENT("exchange_needs_immediate_payment"),
     QUOTE_HAS_CHANGED("quote_has_changed"),
+    SUBJECT_NOT_FOUND("subject_not_found"),
     EXCHANGE_RATE_NOT_FOUND("exchange_rate_not_found"),
     EXCHANGE_RATE_IS_STALE("exchange_rate_is_stale"),
     LEDGERS_MUST_BE_DIFFERENT("ledgers_must_be_different"),
