@@ -199,7 +199,7 @@ impl Loans {
         self.register.slots().map(|slot| self.loan_at(slot, accounts))
     }
 
-    /// Returns an account's loans and credit lines, drawn or not, in order of creation. Scans the recent records.
+    /// Returns an account's loans and credit lines, drawn or not, in order of creation.
     pub fn of_account(&self, account: AccountId, accounts: &Accounts) -> Vec<LoanNumber> {
         let Some(account) = accounts.slot_of(account) else { return Vec::new() };
         self.register.slots_of_account(account).map(|slot| self.register.record(slot).id).collect()

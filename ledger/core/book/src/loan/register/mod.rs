@@ -9,6 +9,7 @@
 //! **Invariants.** A slot is never reused. A loan is in `expanded_loans` if its record has no compact state, unless it
 //! has been retired (see `retirement`). `borrowers` and `calendar` agree with the records' `owed` and `next_processing_day`.
 
+mod account_loans;
 mod agreements;
 mod blobs;
 mod borrowers;
@@ -43,6 +44,7 @@ use crate::index::to_usize;
 use crate::packed::PackedIndex;
 use crate::quantity::{AccountSlot, Amount, BusinessDate, Timestamp};
 use crate::slots::{SlotIndex, hash_of};
+use account_loans::RecentLoansByAccount;
 use fen_loans::compact::{CompactLoan, CompactLoanState, CompactLoanSummary};
 use fen_loans::event::Event;
 use fen_loans::event_behaviours::EventBehaviourVersions;
@@ -69,6 +71,7 @@ pub(crate) struct LoanRegister {
     residual_balance_loans: CowSet<(u128, LoanSlot)>,
     /// The slot of the current day-end loan. `find_slot` checks it first, to avoid a cache miss in the id index.
     pub(crate) current_day_end_slot: Option<LoanSlot>,
+    recent_loans_by_account: RecentLoansByAccount,
     index: SlotIndex,
     packed_index: PackedIndex,
 }
@@ -85,6 +88,7 @@ impl Default for LoanRegister {
             expanded_loans: CowMap::default(),
             residual_balance_loans: CowSet::default(),
             current_day_end_slot: None,
+            recent_loans_by_account: RecentLoansByAccount::default(),
             index: SlotIndex::with_capacity(0),
             packed_index: PackedIndex::default(),
         }
@@ -179,6 +183,7 @@ impl LoanRegister {
     pub(crate) fn add(&mut self, record: LoanRecord, facts: OriginationRecord) -> LoanSlot {
         let slot = u32::try_from(self.records.push(record)).expect("a shard holds fewer than 2^32 loans");
         self.origination_records.push(facts);
+        self.recent_loans_by_account.add(record.account);
         self.index.insert(hash_of(record.id.get()), slot);
         slot
     }
@@ -268,6 +273,7 @@ impl LoanRegister {
                     amount: Amount::new(u128::from(event_record.amount)),
                     terms: agreement.loan_terms.clone(),
                     facts: (*self.origination_records.get(to_usize(slot))).into(),
+                    merchant: None,
                 }))
             }
             record::STORAGE_FORM_REPAYMENT => events::repayment_from_record(&event_record, account_id),
@@ -360,6 +366,7 @@ impl LoanRegister {
         if let LoanAction::Disburse(opening) = &order.act
             && record.last_event_slot().is_none()
             && opening.account_id == account_id
+            && opening.merchant.is_none()
             && opening.product_id == agreement.product_id
             && opening.terms == agreement.loan_terms
         {

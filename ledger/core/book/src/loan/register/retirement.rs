@@ -7,7 +7,7 @@
 #![allow(clippy::arithmetic_side_effects, reason = "slots and page numbers are bounded by a table's length")]
 
 use super::record::STORAGE_FORM_BLOB;
-use super::{EventRecord, LoanRecord, LoanRegister, LoanSlot};
+use super::{EventRecord, LoanRecord, LoanRegister, LoanSlot, RecentLoansByAccount};
 use crate::LoanNumber;
 use crate::accounts::Accounts;
 use crate::home::customer_id_of;
@@ -57,7 +57,9 @@ impl LoanRegister {
         let stored = to_loan_slots(
             self.records.stored_id_indexes[INDEX_BY_ACCOUNT].find_slots(u128::from(account.get())),
         );
-        let recent = (self.records.indexed_slot_count..self.len()).map(to_slot);
+        let first = self.records.indexed_slot_count;
+        let accounts = (first..self.len()).map(|index| self.records.read(index).account);
+        let recent = self.recent_loans_by_account.find(account, to_slot(first), accounts);
         stored.chain(recent).filter(move |slot| {
             let record = self.records.read(to_usize(*slot));
             record.account == account && !record.has_moved_to_other_shard()
@@ -98,7 +100,10 @@ impl LoanRegister {
         }
         self.records.stored_id_indexes[INDEX_BY_ID].insert(by_id);
         self.records.stored_id_indexes[INDEX_BY_ACCOUNT].insert(by_account);
-        self.records.indexed_slot_count = self.records.indexed_slot_count.max(opened);
+        if opened > self.records.indexed_slot_count {
+            self.records.indexed_slot_count = opened;
+            self.recent_loans_by_account = RecentLoansByAccount::default();
+        }
         true
     }
 
