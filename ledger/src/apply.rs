@@ -39,8 +39,8 @@ const CHECKPOINT_POLL_INTERVAL: Duration = Duration::from_micros(200);
 const SEAL_WAIT_INTERVAL: Duration = Duration::from_millis(20);
 
 /// On close, a checkpoint is written if the bytes logged exceed the checkpoint threshold divided by this
-/// number. Replaying less than that is faster than writing the pages that it changed.
-const SHUTDOWN_CHECKPOINT_DIVISOR: u64 = 8;
+/// number. A checkpoint is written once, whereas every later command that opens the ledger repeats the replay.
+const SHUTDOWN_CHECKPOINT_DIVISOR: u64 = 1_024;
 
 /// A read request that runs on the shard between two commits.
 pub(crate) type ReadRequest = Box<dyn FnOnce(&Shard) + Send>;

@@ -100,10 +100,10 @@ fn clean_close_leaves_little_to_replay() {
     post_transfers(&ledger, 1..20_000).unwrap();
     let digest = ledger.digest().unwrap();
     drop(ledger);
-    assert!(replayed_entry_count(directory.path(), 32 << 20) > 0);
-    assert!(replayed_entry_count(directory.path(), 16 << 20) > 0, "a log this small is left for replay");
+    assert!(replayed_entry_count(directory.path(), 4 << 30) > 0);
+    assert!(replayed_entry_count(directory.path(), 2 << 30) > 0, "a log this small is left for replay");
     assert_eq!(
-        replayed_entry_count(directory.path(), 16 << 20),
+        replayed_entry_count(directory.path(), 2 << 30),
         0,
         "closing writes a checkpoint even after only reads"
     );
@@ -112,7 +112,7 @@ fn clean_close_leaves_little_to_replay() {
 
 #[test]
 fn day_ends_count_towards_a_checkpoint_by_their_work() {
-    const CHECKPOINT_BYTES: u64 = 1 << 20;
+    const CHECKPOINT_BYTES: u64 = 128 << 20;
     let directory = tempfile::tempdir().unwrap();
     let ledger = Ledger::open_with(directory.path(), &options(CHECKPOINT_BYTES)).unwrap();
     ledger.create_accounts(&[account(1)]).unwrap();
