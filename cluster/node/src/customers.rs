@@ -54,6 +54,7 @@ use fen_base::error::{ErrorDetail, ServeError};
 use fen_book::home::Slot;
 use fen_raft::GroupId;
 use fen_shard::books::CustomerRecordsView;
+use fen_shard::customer_records::CustomerRecordId;
 use fen_store::disk::Disk;
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
@@ -101,6 +102,8 @@ pub struct NodeCustomerRecordState {
 struct CustomerLeaderState {
     /// Held from reading a record until its change is applied. It only avoids conflicts; the log detects them.
     record_change_lock: tokio::sync::Mutex<()>,
+    /// The customers whose first descriptions wait for that lock. Its next holder creates the keys of all.
+    customers_awaiting_keys: Mutex<BTreeSet<CustomerRecordId>>,
     name_index: tokio::sync::Mutex<CustomerNameIndex>,
     /// Whether a deposed leader has reported a write to the key archive, or a file is missing there.
     is_archive_check_requested: AtomicBool,

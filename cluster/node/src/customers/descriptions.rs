@@ -18,6 +18,9 @@ use fen_shard::customer_records::{CustomerRecordId, SealedDescription, record_ve
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+/// The number of customers up to which concurrent requests create their keys in one round of consensus.
+const SHARED_KEYS_MAX: usize = 256;
+
 impl NodeContext {
     /// Serves a `CustomerLeaderRequest::Seal`.
     pub(super) async fn seal_on_replica(
@@ -27,9 +30,7 @@ impl NodeContext {
     ) -> Result<String, ServeError> {
         let ids: BTreeSet<CustomerRecordId> =
             descriptions.iter().map(|text| CustomerRecordId::for_customer_details(text.customer)).collect();
-        let records = self.read_local_replica_records(group).await?.records;
-        let wanted = ids.iter().filter_map(|id| KeyRef::needed_by(&records, *id)).collect();
-        let mut keys = self.local_keys(wanted).await?;
+        let mut keys = self.keys_on_replica(group, &ids).await?;
         if keys.len() < ids.len() {
             keys = Box::pin(self.obtain_keys_as_leader(group, &ids)).await?;
         }
@@ -48,6 +49,16 @@ impl NodeContext {
         Ok(BASE64.encode(&encoded))
     }
 
+    /// Returns those keys of customers that this replica has.
+    async fn keys_on_replica(
+        &self,
+        group: GroupId,
+        ids: &BTreeSet<CustomerRecordId>,
+    ) -> Result<Vec<StoredKey>, ServeError> {
+        let records = self.read_local_replica_records(group).await?.records;
+        self.local_keys(ids.iter().filter_map(|id| KeyRef::needed_by(&records, *id)).collect()).await
+    }
+
     /// Returns the keys of customers, and creates those of the customers who have no record. A key that is lost is omitted.
     async fn obtain_keys_as_leader(
         self: &Arc<Self>,
@@ -56,13 +67,31 @@ impl NodeContext {
     ) -> Result<Vec<StoredKey>, ServeError> {
         self.check_site_is_writable()?;
         let state = self.customer_record_state.leader_state(group);
-        let _changing = state.record_change_lock.lock().await;
+        state.customers_awaiting_keys.lock().extend(ids);
+        let mut changing = state.record_change_lock.lock().await;
+        if state.customers_awaiting_keys.lock().is_disjoint(ids) {
+            drop(changing);
+            let keys = self.keys_on_replica(group, ids).await?;
+            if keys.len() == ids.len() {
+                return Ok(keys);
+            }
+            // The request that took them over has failed.
+            changing = state.record_change_lock.lock().await;
+        }
+        let others: Vec<CustomerRecordId> = {
+            let mut awaiting = state.customers_awaiting_keys.lock();
+            awaiting.retain(|id| !ids.contains(id));
+            std::iter::from_fn(|| awaiting.pop_first())
+                .take(SHARED_KEYS_MAX.saturating_sub(ids.len()))
+                .collect()
+        };
         let (view, mut plan) = (self.read_records_as_leader(group).await?, CustomerWritePlan::default());
         if !ids.iter().all(|id| view.serves_slot(id.slot())) {
             return Err(ServeError::Busy);
         }
         let (records, now) = (&view.records, record_version_at(self.shard_router.clocks().now()));
-        for id in ids.iter().filter(|id| records.live_record(**id).is_none()) {
+        let others = others.iter().filter(|id| view.serves_slot(id.slot()));
+        for id in ids.iter().chain(others).filter(|id| records.live_record(**id).is_none()) {
             let (subject, version) = (
                 (EntryKind::Customer, id.customer_id),
                 now.max(records.record_version(*id).saturating_add(1)),
@@ -74,6 +103,7 @@ impl NodeContext {
         let mut keys = self.obtain_keys(group, wanted).await?;
         keys.extend_from_slice(&plan.keys_to_replicate);
         self.commit_records(group, plan).await?;
+        drop(changing);
         Ok(keys)
     }
 }

@@ -108,6 +108,9 @@ impl NodeContext {
     }
 
     pub(super) async fn local_keys(&self, wanted: Vec<KeyRef>) -> Result<Vec<StoredKey>, ServeError> {
+        if wanted.is_empty() {
+            return Ok(Vec::new());
+        }
         self.customer_record_state.run_with_key_ring(move |ring| ring.read_keys(&wanted)).await
     }
 
