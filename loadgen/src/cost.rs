@@ -3,7 +3,7 @@
 //! An account consumes three resources: memory (its record and index on every replica), disk (its transfers,
 //! retained for years) and CPU (its transfers at the peak hour). Nodes are identical and indivisible, so the
 //! most demanding of the three determines their number. Disk beyond that of the nodes is bought per gigabyte,
-//! as are object storage for old history and traffic between replicas. Every input is printed along with the result of doubling
+//! as are object storage for old history and backups, and traffic between replicas. A standby site repeats the nodes and disks. Every input is printed along with the result of doubling
 //! it.
 //!
 //! All other layers of a bank's IT are deliberately excluded. They are listed with the result, so that it is
@@ -20,11 +20,11 @@ use std::path::Path;
 pub const EXCLUDED_COSTS: [&str; 8] = [
     "channels: apps, web, branches, call centre, card and payment network fees",
     "risk, fraud, anti-money-laundering, credit bureaus, regulatory reporting",
-    "data warehouse, general ledger, archives, backups beyond the replicas",
+    "data warehouse, general ledger, archives, requests to the bucket",
     "identity, key management, security operations, audits, certification",
     "third-party software: databases, middleware, monitoring, licences",
     "staff: development, operations, support, testing",
-    "test and staging environments, a second region, spare capacity for failures",
+    "test and staging environments, the link between sites, spare capacity for failures",
     "buildings, taxes, financing costs, volume discounts",
 ];
 
@@ -106,6 +106,26 @@ pub struct Usage {
     pub cross_shard_cpu_factor: f64,
     /// The CPU time of a single-shard transfer in a large cluster, as a multiple of that in a small cluster.
     pub scale_out_cpu_factor: f64,
+    /// The fraction of transfers that arrive as single payments with a description. The others arrive in batches.
+    pub single_share: f64,
+    /// The CPU time of such a payment on all replicas, in microseconds.
+    pub payment_cpu_us: f64,
+    /// The bytes that its description takes on each replica.
+    pub text_bytes: f64,
+    /// The number of balance lookups for each single payment.
+    pub reads_per_payment: f64,
+    /// The CPU time of a lookup, in microseconds.
+    pub read_cpu_us: f64,
+    /// The number of standby sites, each of the primary's size.
+    pub standby_sites: f64,
+    /// The number of copies of all history in object storage, as backups.
+    pub backup_copies: f64,
+    /// Whether `payment_cpu_us` comes from a run.
+    #[serde(skip_deserializing)]
+    pub is_payment_cpu_measured: bool,
+    /// Whether `read_cpu_us` comes from a run.
+    #[serde(skip_deserializing)]
+    pub is_read_cpu_measured: bool,
 }
 
 /// A cross-shard transfer is sent to, and stored on, two shards.
@@ -124,16 +144,16 @@ impl Usage {
     pub(crate) fn cpu_per_transfer(&self, capacity: &CapacityModel) -> f64 {
         let overhead = if capacity.is_replicated { 1.0 } else { self.cpu_overhead_factor };
         let cross_shard = self.cross_shard_multiplier(capacity, self.cross_shard_cpu_factor);
-        capacity.cpu_per_transfer.cost_at_shards(self.shards_per_node)
-            * overhead
-            * cross_shard
-            * self.scale_out_cpu_factor
+        let batched = capacity.cpu_per_transfer.cost_at_shards(self.shards_per_node) * overhead * cross_shard;
+        let single = (self.payment_cpu_us + self.reads_per_payment * self.read_cpu_us) / 1e6 / self.replicas;
+        (self.single_share * single + (1.0 - self.single_share) * batched) * self.scale_out_cpu_factor
     }
 
     /// Returns the disk bytes of an average transfer, per replica.
     pub(crate) fn disk_per_transfer(&self, capacity: &CapacityModel) -> f64 {
         capacity.disk_per_transfer.mean
             * self.cross_shard_multiplier(capacity, RECORDS_PER_CROSS_SHARD_TRANSFER)
+            + self.single_share * self.text_bytes
     }
 }
 
@@ -153,6 +173,15 @@ impl Default for Usage {
             cross_shard_share: 0.5,
             cross_shard_cpu_factor: 4.0,
             scale_out_cpu_factor: 1.0,
+            single_share: 1.0,
+            payment_cpu_us: 1_000.0,
+            text_bytes: 120.0,
+            reads_per_payment: 5.0,
+            read_cpu_us: 200.0,
+            standby_sites: 1.0,
+            backup_copies: 1.0,
+            is_payment_cpu_measured: false,
+            is_read_cpu_measured: false,
         }
     }
 }
@@ -162,7 +191,7 @@ impl Default for Usage {
 pub struct CostEstimate {
     /// The total hardware cost of the core ledger per account and year.
     pub yuan_per_account_year: f64,
-    /// The cost of the nodes, in yuan per account and year.
+    /// The cost of the nodes of all sites, in yuan per account and year.
     pub nodes_yuan: f64,
     /// The cost of object storage and of disk space in addition to the nodes' own, in yuan per account and year.
     pub disk_yuan: f64,
@@ -185,7 +214,7 @@ pub struct CostEstimate {
     pub peak_per_second: f64,
     /// Disk usage of all replicas at full retention, in gigabytes.
     pub disk_gigabytes: f64,
-    /// Old history in object storage at full retention, in gigabytes. It is not part of `disk_gigabytes`.
+    /// Old history and backups in object storage at full retention, in gigabytes. It is not part of `disk_gigabytes`.
     pub object_gigabytes: f64,
 }
 
@@ -259,10 +288,12 @@ pub fn calculate_cost_with_extra_resources(
     let cross_shard = usage.cross_shard_multiplier(capacity, RECORDS_PER_CROSS_SHARD_TRANSFER);
     let network_gigabytes = transfers_per_year * bytes_per_transfer * cross_shard / 1e9;
     let per_account = |yuan: f64| ratio_or_zero(yuan, usage.accounts);
-    let nodes_yuan = per_account(nodes * node.yuan_per_year);
+    let (sites, object_gigabytes) =
+        (1.0 + usage.standby_sites, object_gigabytes + usage.backup_copies * history_gigabytes);
+    let nodes_yuan = per_account(sites * nodes * node.yuan_per_year);
     let object_price = prices.object_yuan_per_gigabyte_month.unwrap_or(prices.disk_yuan_per_gigabyte_month);
     let monthly_storage =
-        extra_disk_gigabytes * prices.disk_yuan_per_gigabyte_month + object_gigabytes * object_price;
+        sites * extra_disk_gigabytes * prices.disk_yuan_per_gigabyte_month + object_gigabytes * object_price;
     let disk_yuan = per_account(monthly_storage * 12.0);
     let network_yuan = per_account(network_gigabytes * prices.network_yuan_per_gigabyte);
     CostEstimate {
@@ -356,7 +387,7 @@ pub fn input_sensitivities(capacity: &CapacityModel, prices: &Prices) -> Vec<Inp
         ("measured: disk bytes per transfer", capacity.disk_per_transfer.mean, |m, _| {
             m.disk_per_transfer.mean *= 2.0;
         }),
-        ("measured: CPU microseconds per transfer and replica", cpu, |m, _| {
+        ("measured: CPU microseconds per batched transfer and replica", cpu, |m, _| {
             m.cpu_per_transfer.fixed_cost *= 2.0;
             m.cpu_per_transfer.cost_per_shard *= 2.0;
         }),
@@ -369,15 +400,15 @@ pub fn input_sensitivities(capacity: &CapacityModel, prices: &Prices) -> Vec<Inp
         }),
         ("node: CPUs", prices.node.cpu_count, |_, p| p.node.cpu_count *= 2.0),
         ("node: memory, gibibytes", prices.node.memory_gibibytes, |_, p| p.node.memory_gibibytes *= 2.0),
-        ("usage: accounts", usage.accounts, |_, p| p.usage.accounts *= 2.0),
-        ("usage: transfers per account and day", usage.transfers_per_account_day, |_, p| {
+        ("assumed: accounts", usage.accounts, |_, p| p.usage.accounts *= 2.0),
+        ("assumed: transfers per account and day", usage.transfers_per_account_day, |_, p| {
             p.usage.transfers_per_account_day *= 2.0;
         }),
-        ("usage: peak-to-mean ratio", usage.peak_over_mean, |_, p| p.usage.peak_over_mean *= 2.0),
-        ("usage: replicas", usage.replicas, |_, p| p.usage.replicas *= 2.0),
-        ("usage: retention, years", usage.retention_years, |_, p| p.usage.retention_years *= 2.0),
-        ("usage: shards per node", usage.shards_per_node, |_, p| p.usage.shards_per_node *= 2.0),
-        ("usage: cross-shard share", usage.cross_shard_share, |_, p| {
+        ("assumed: peak-to-mean ratio", usage.peak_over_mean, |_, p| p.usage.peak_over_mean *= 2.0),
+        ("assumed: replicas", usage.replicas, |_, p| p.usage.replicas *= 2.0),
+        ("assumed: retention, years", usage.retention_years, |_, p| p.usage.retention_years *= 2.0),
+        ("assumed: shards per node", usage.shards_per_node, |_, p| p.usage.shards_per_node *= 2.0),
+        ("assumed: cross-shard share", usage.cross_shard_share, |_, p| {
             p.usage.cross_shard_share = (p.usage.cross_shard_share * 2.0).min(1.0);
         }),
         (
@@ -392,7 +423,7 @@ pub fn input_sensitivities(capacity: &CapacityModel, prices: &Prices) -> Vec<Inp
         }),
     ];
     if let Some(years) = usage.local_history_years {
-        all.push(("usage: years of history on the nodes", years, |_, p| {
+        all.push(("assumed: years of history on the nodes", years, |_, p| {
             p.usage.local_history_years = p.usage.local_history_years.map(|years| years * 2.0);
         }));
     }
@@ -402,10 +433,11 @@ pub fn input_sensitivities(capacity: &CapacityModel, prices: &Prices) -> Vec<Inp
         }));
     }
     if !capacity.is_replicated {
-        all.push(("usage: CPU overhead relative to a single node", usage.cpu_overhead_factor, |_, p| {
+        all.push(("assumed: CPU overhead relative to a single node", usage.cpu_overhead_factor, |_, p| {
             p.usage.cpu_overhead_factor *= 2.0;
         }));
     }
+    all.extend(single_payment_inputs(usage));
     all.into_iter()
         .map(|(name, value, double)| {
             let (mut capacity, mut prices) = (capacity.clone(), prices.clone());
@@ -417,6 +449,28 @@ pub fn input_sensitivities(capacity: &CapacityModel, prices: &Prices) -> Vec<Inp
             }
         })
         .collect()
+}
+
+/// Returns the inputs for single payments, standby sites and backups.
+fn single_payment_inputs(usage: &Usage) -> [(&'static str, f64, DoubleInputFn); 7] {
+    let payment =
+        ["assumed: CPU microseconds per single payment", "measured: CPU microseconds per single payment"];
+    let lookup = ["assumed: CPU microseconds per lookup", "measured: CPU microseconds per lookup"];
+    [
+        (payment[usize::from(usage.is_payment_cpu_measured)], usage.payment_cpu_us, |_, p| {
+            p.usage.payment_cpu_us *= 2.0;
+        }),
+        (lookup[usize::from(usage.is_read_cpu_measured)], usage.read_cpu_us, |_, p| {
+            p.usage.read_cpu_us *= 2.0;
+        }),
+        ("assumed: share of single payments", usage.single_share, |_, p| {
+            p.usage.single_share = (p.usage.single_share * 2.0).min(1.0);
+        }),
+        ("assumed: disk bytes per description", usage.text_bytes, |_, p| p.usage.text_bytes *= 2.0),
+        ("assumed: lookups per payment", usage.reads_per_payment, |_, p| p.usage.reads_per_payment *= 2.0),
+        ("assumed: standby sites", usage.standby_sites, |_, p| p.usage.standby_sites *= 2.0),
+        ("assumed: backup copies", usage.backup_copies, |_, p| p.usage.backup_copies *= 2.0),
+    ]
 }
 
 /// Reads a price file.
@@ -447,8 +501,12 @@ pub fn read_prices(path: &Path) -> LoadResult<Prices> {
             )));
         }
     }
-    if !(0.0..=1.0).contains(&usage.cross_shard_share) {
-        return Err(invalid("usage.cross_shard_share must be 0 to 1".to_owned()));
+    for (name, share) in
+        [("cross_shard_share", usage.cross_shard_share), ("single_share", usage.single_share)]
+    {
+        if !(0.0..=1.0).contains(&share) {
+            return Err(invalid(format!("usage.{name} must be 0 to 1")));
+        }
     }
     Ok(prices)
 }
@@ -500,6 +558,9 @@ mod tests {
                 accounts: 64.0 * GIBIBYTE_BYTES / 256.0,
                 target_utilisation: 0.5,
                 cross_shard_share: 0.0,
+                single_share: 0.0,
+                standby_sites: 0.0,
+                backup_copies: 0.0,
                 ..Usage::default()
             },
         }
@@ -561,6 +622,18 @@ mod tests {
             calculate_cost(&sample_capacity(), &prices),
             calculate_cost(&sample_capacity(), &sample_prices())
         );
+    }
+
+    /// 86.4 M accounts pay 3,000 times a second, or 30,000 times at the peak. Each payment and its five lookups take 2 ms,
+    /// which is 60 CPUs, or 7.5 nodes at half their capacity. A transfer and its text take 220 bytes.
+    #[test]
+    fn single_payments_reads_a_standby_and_a_backup_are_charged() {
+        let usage =
+            Usage { accounts: 86.4e6, target_utilisation: 0.5, cross_shard_share: 0.0, ..Usage::default() };
+        let cost = calculate_cost(&sample_capacity(), &Prices { usage, ..sample_prices() });
+        assert!((cost.nodes_for_processor - 7.5).abs() < 1e-9, "{cost:?}");
+        assert!((cost.nodes_yuan - 2.0 * 8.0 * 10_000.0 / 86.4e6).abs() < 1e-12, "{cost:?}");
+        assert!((cost.disk_yuan - 5_475.0 * 220.0 * (2.0 * 3.0 + 1.0) / 1e9 * 12.0).abs() < 1e-9, "{cost:?}");
     }
 
     #[test]

@@ -93,6 +93,7 @@ mod tests {
                 transfers_per_account_day: 10.0,
                 peak_over_mean: 8.64,
                 cross_shard_share: 0.0,
+                single_share: 0.0,
                 ..Usage::default()
             },
         };

@@ -20,7 +20,8 @@ create table transfer (
     amount bigint not null check (amount > 0),
     ledger integer not null,
     code smallint not null,
-    booked_at timestamptz not null default clock_timestamp()
+    booked_at timestamptz not null default clock_timestamp(),
+    description text
 );
 create index on transfer (debit, booked_at);
 create index on transfer (credit, booked_at);
@@ -32,10 +33,7 @@ language plpgsql as $$
 declare
     done bigint;
 begin
-    perform 1
-    from account as held
-    join (select unnest(payers) as id union select unnest(payees)) as named on named.id = held.id
-    order by held.id for update of held;
+    perform from account where id = any (payers || payees) order by id for update;
     with written as (
         insert into transfer (id, debit, credit, amount, ledger, code)
         select asked.id, asked.debit, asked.credit, asked.amount, 156, 1
@@ -61,11 +59,11 @@ end
 $$;
 
 -- One transfer, once whatever is sent again; answers whether it was new.
-create function post_one(asked uuid, from_account uuid, to_account uuid, money bigint) returns boolean
+create function post_one(asked uuid, from_account uuid, to_account uuid, money bigint, purpose text) returns boolean
 language plpgsql as $$
 begin
-    insert into transfer (id, debit, credit, amount, ledger, code)
-    values (asked, from_account, to_account, money, 156, 1)
+    insert into transfer (id, debit, credit, amount, ledger, code, description)
+    values (asked, from_account, to_account, money, 156, 1, purpose)
     on conflict (id) do nothing;
     if not found then
         return false;

@@ -24,6 +24,37 @@ language sql immutable as $$
     select ('ffffffff-ffff-ffff-0000-00000000000' || number::text)::uuid
 $$;
 
+-- Opens loans, and pays each to its payee. It checks no product and no limit, and calculates no schedule.
+create function disburse(ids uuid[], loans uuid[], borrowers uuid[], payees uuid[], moneys bigint[]) returns void
+language plpgsql as $$
+begin
+    if cardinality(ids) = 1 then
+        perform post_one(ids[1], control(1), payees[1], moneys[1], null);
+    else
+        perform post_batch(ids, array_fill(control(1), array[cardinality(ids)]), payees, moneys);
+    end if;
+    insert into loan (id, account, outstanding, part, daily_rate, billed_through, next_due)
+    select asked.id, asked.borrower, asked.money, asked.money / 12, 4, current_date, current_date + 30
+    from unnest(loans, borrowers, moneys) as asked (id, borrower, money);
+end
+$$;
+
+-- Collects repayments, all of which count as principal.
+create function repay(ids uuid[], loans uuid[], payers uuid[], moneys bigint[]) returns void
+language plpgsql as $$
+begin
+    if cardinality(ids) = 1 then
+        perform post_one(ids[1], payers[1], control(1), moneys[1], null);
+        update loan set outstanding = outstanding - moneys[1] where id = loans[1];
+        return;
+    end if;
+    perform post_batch(ids, payers, array_fill(control(1), array[cardinality(ids)]), moneys);
+    update loan set outstanding = outstanding - paid.money
+    from (select id, sum(money) as money from unnest(loans, moneys) as asked (id, money) group by id) as paid
+    where loan.id = paid.id;
+end
+$$;
+
 -- Closes a day: bills what falls due, collects it where the money is there, calls the rest late, classes what is late.
 -- Answers how many loans it changed.
 create function day_end(today date) returns bigint

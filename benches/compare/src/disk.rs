@@ -5,9 +5,9 @@ use std::time::Duration;
 
 /// The disk is idle when the machine writes less than this in one polling interval.
 const IDLE_WRITTEN_KIB_MAX: u64 = 1 << 10;
-const DISK_IDLE_POLL_INTERVAL: Duration = Duration::from_secs(2);
+const DISK_IDLE_POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// Number of polls after which a run starts even if the disk is never idle.
-const IDLE_POLLS_MAX: u32 = 30;
+const IDLE_POLLS_MAX: u32 = 60;
 
 /// Returns the amount that the machine has written to its disks since boot.
 fn written_kib() -> Option<u64> {

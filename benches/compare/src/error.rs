@@ -10,10 +10,13 @@ pub(crate) enum Error {
     LoadGenerator(#[from] fen_loadgen::LoadError),
     /// PostgreSQL returned an error.
     #[error("PostgreSQL: {}", server_message(.0))]
-    Postgres(#[from] postgres::Error),
-    /// PostgreSQL failed to start.
+    Postgres(#[from] tokio_postgres::Error),
+    /// A file or a socket failed.
+    #[error(transparent)]
+    Io(#[from] std::io::Error),
+    /// A side failed to start or to respond.
     #[error("{0}")]
-    PostgresStartup(String),
+    Startup(String),
     /// One side's ledger failed verification, so there is nothing to compare.
     #[error("{0}")]
     Verification(String),
@@ -23,6 +26,6 @@ pub(crate) enum Error {
 pub(crate) type CompareResult<T> = Result<T, Error>;
 
 /// Returns the server's own error message, if there is one.
-fn server_message(error: &postgres::Error) -> String {
+fn server_message(error: &tokio_postgres::Error) -> String {
     error.as_db_error().map_or_else(|| error.to_string(), ToString::to_string)
 }

@@ -1,10 +1,37 @@
-//! Derives the cost model's CPU factors from the CPU time per operation that `fen bench scale` measured.
+//! Derives the cost model's CPU times and factors from what `fen bench online` and `fen bench scale` measured.
 
+use super::online::OnlineWorkload;
 use super::plan::ScaleWorkload;
 use super::report::{NodeCost, ScaleReport, ScaleRun};
 use crate::cost::{Usage, read_report_from_last_line};
 use crate::error::{LoadError, LoadResult};
+use serde::Deserialize;
 use std::path::Path;
+
+impl Usage {
+    /// Takes the CPU time of a payment or a lookup from a report of `fen bench online`.
+    ///
+    /// # Errors
+    /// Returns an error unless the file has a verified run of the workload `described` or `balances`.
+    pub fn read_online_report(&mut self, path: &Path) -> LoadResult<()> {
+        #[derive(Deserialize)]
+        struct Report {
+            workload: OnlineWorkload,
+            /// Absent unless the run was verified.
+            cpu_us: f64,
+        }
+        let Report { workload, cpu_us } = read_report_from_last_line(path, "fen bench online --json")?;
+        match workload {
+            OnlineWorkload::Described => (self.payment_cpu_us, self.is_payment_cpu_measured) = (cpu_us, true),
+            OnlineWorkload::Balances => (self.read_cpu_us, self.is_read_cpu_measured) = (cpu_us, true),
+            OnlineWorkload::Payments | OnlineWorkload::Smallbank | OnlineWorkload::Microloans => {
+                let reason = "the workload must be `described` or `balances`";
+                return Err(LoadError::InvalidParameter(format!("{}: {reason}", path.display())));
+            }
+        }
+        Ok(())
+    }
+}
 
 impl ScaleReport {
     /// Reads a report printed by `fen bench scale --json` from the last line of a file.

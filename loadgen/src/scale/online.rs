@@ -8,27 +8,27 @@
 //! **Invariants.** Accounts are chosen without regard to their shards. A rejected operation is counted by its status,
 //! and adds its CPU time but no throughput. A run that fails verification has no figures.
 //!
-//! Not measured: a real network, separate disks, TLS and payment texts.
+//! Not measured: a real network, separate disks and TLS.
 
 mod books;
 mod report;
 mod workload;
 
+pub use super::pace::{ShardCommand, execute_shard_command};
+pub use books::ExpectedBooks;
 pub use report::{OnlineFigures, OnlineReport, OnlineRun, OperationCounts};
-pub use workload::{IdChoice, OnlineWorkload, OperationKind};
+pub use workload::{IdChoice, OnlineWorkload, Operation, OperationGenerator, OperationKind};
 
 use super::capped::next_trial_rate;
 use super::counters::{MeteredWindow, measure_duration_and_cpu};
 use super::nodes::ScaleCluster;
-use super::pace::{OpenLoop, ScheduledSendResult, SendSchedule, ShardCommand, execute_shard_command};
+use super::pace::{OpenLoop, ScheduledSendResult, SendSchedule};
 use super::report::CappedTrial;
 use crate::ProgressObserver;
 use crate::error::{LoadError, LoadResult};
 use crate::machine::Machine;
 use crate::measure::{ProcessUsage, ratio_or_zero, to_f64, wait_for_background_work};
-use crate::scenario::lending::{business_date, close_days, create_product};
 use crate::workload::WorkloadRng;
-use books::ExpectedBooks;
 use clap::builder::TypedValueParser as _;
 use clap::{Args, value_parser};
 use fen_api::Client;
@@ -39,7 +39,6 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio::sync::Semaphore;
-use workload::{Operation, OperationGenerator};
 
 /// The nodes and shards of the baseline, which is what a bank would run without sharding.
 const BASELINE_SIZE: (u16, u32) = (3, 1);
@@ -176,10 +175,8 @@ struct ConnectionPool {
 
 /// The result of one operation.
 struct Outcome {
-    kind: OperationKind,
-    /// The requests that succeeded.
-    acknowledged: Vec<ShardCommand>,
-    /// The status of the request that ended the operation early.
+    operation: Operation,
+    /// The status with which it was rejected.
     rejection: Option<String>,
 }
 
@@ -195,34 +192,17 @@ impl ConnectionPool {
         Ok(Self { permits: Semaphore::new(idle.len()), idle: Mutex::new(idle) })
     }
 
-    /// Waits for an idle connection, and sends the operation's requests in turn until one is rejected.
-    async fn execute(self: Arc<Self>, Operation { kind, requests }: Operation) -> LoadResult<Outcome> {
+    /// Waits for an idle connection, and sends the operation.
+    async fn execute(self: Arc<Self>, operation: Operation) -> LoadResult<Outcome> {
         let idle = || self.idle.lock();
         let _permit = self.permits.acquire().await.expect("the semaphore is never closed");
         let client = idle().pop_front().expect("a permit stands for an idle connection");
-        let outcome = Box::pin(send_in_turn(&client, kind, requests)).await;
+        let result = Box::pin(execute_shard_command(&client, &operation.request)).await;
         idle().push_back(client);
-        outcome
-    }
-}
-
-async fn send_in_turn(
-    client: &Client,
-    kind: OperationKind,
-    requests: Vec<ShardCommand>,
-) -> LoadResult<Outcome> {
-    let mut outcome = Outcome { kind, acknowledged: Vec::new(), rejection: None };
-    for request in requests {
-        let (_, failures) = execute_shard_command(client, &request).await?;
         // One transfer of a failed chain has the cause, and the others only refer to it.
         let is_consequence = |status: &String| status == CreateTransferStatus::LinkedEventFailed.name();
-        outcome.rejection = failures.into_iter().min_by_key(is_consequence);
-        if outcome.rejection.is_some() {
-            break;
-        }
-        outcome.acknowledged.push(request);
+        Ok(Outcome { operation, rejection: result?.1.into_iter().min_by_key(is_consequence) })
     }
-    Ok(outcome)
 }
 
 /// The clients of one cluster, and what it has acknowledged to them.
@@ -238,12 +218,9 @@ struct OnlineLoad<'a> {
 impl<'a> OnlineLoad<'a> {
     /// Opens and funds the accounts and, for microloans, gives every customer a loan.
     fn set_up(plan: &OnlinePlan, ids: IdChoice, cluster: &'a ScaleCluster) -> LoadResult<Self> {
-        let (mut generator, mut books) = (OperationGenerator::new(plan, ids), ExpectedBooks::default());
-        let admin = &cluster.admin_client;
-        if plan.workload == OnlineWorkload::Microloans {
-            create_product(admin, generator.customers.loan_product())?;
-            close_days(admin, business_date(0))?;
-        }
+        let mut generator = OperationGenerator::new(plan.workload, plan.customers, plan.seed, ids);
+        let (admin, mut books) = (&cluster.admin_client, ExpectedBooks::default());
+        generator.prepare(admin)?;
         for command in generator.set_up_commands() {
             let (_, failures) =
                 admin.block_on(Box::pin(execute_shard_command(admin.next_client(), &command)))?;
@@ -301,12 +278,12 @@ impl<'a> OnlineLoad<'a> {
     ) -> LoadResult<ScheduledSendResult> {
         let mut result = ScheduledSendResult::default();
         let mut record = |books: &mut ExpectedBooks, (outcome, latency): (Outcome, Duration)| {
-            outcome.acknowledged.iter().for_each(|request| books.record(request));
-            let counts = counts.entry(outcome.kind).or_default();
+            let counts = counts.entry(outcome.operation.kind).or_default();
             counts.sent += 1;
             if let Some(status) = outcome.rejection {
                 *counts.rejected.entry(status).or_default() += 1;
             } else {
+                books.record(&outcome.operation.request);
                 counts.succeeded += 1;
                 result.operations += 1;
                 result.timing.record_response(Duration::ZERO, latency, 1);

@@ -17,11 +17,18 @@ use tokio::runtime::Handle;
 use tokio::task::{JoinError, JoinSet};
 
 /// One request. In the scale-out benchmark, it is sent to the leader of the shard that owns its data.
-pub(super) enum ShardCommand {
+pub enum ShardCommand {
+    /// Opens accounts.
     CreateAccounts(Vec<Account>),
+    /// Posts transfers.
     CreateTransfers(Vec<Transfer>),
+    /// Creates a payment with this one leg and this description.
+    Pay(Transfer, String),
+    /// Applies loan events.
     Loans(LoanCommand),
+    /// Reads accounts.
     LookUpAccounts(Vec<AccountId>),
+    /// Reads loans.
     LookUpLoans(Vec<LoanNumber>),
 }
 
@@ -181,7 +188,10 @@ pub(super) fn send_commands_on_schedule(
 
 /// Executes a command. Returns its number of operations and the statuses of those that failed. `exists` is a
 /// success, because it is the response to a retry.
-pub(super) async fn execute_shard_command(
+///
+/// # Errors
+/// Returns an error if the request gets no response.
+pub async fn execute_shard_command(
     client: &Client,
     command: &ShardCommand,
 ) -> LoadResult<(usize, Vec<String>)> {
@@ -204,6 +214,25 @@ pub(super) async fn execute_shard_command(
             client.create_transfers(transfers).await?.iter().map(|outcome| outcome.status.name()),
             [CreateTransferStatus::Created.name(), CreateTransferStatus::Exists.name()],
         ),
+        ShardCommand::Pay(
+            Transfer { id, debit_account_id, credit_account_id, amount, ledger, .. },
+            description,
+        ) => {
+            let (ledger, description) = (ledger.get(), serde_json::json!(description));
+            let leg = format!(
+                r#""debit_account_id":"{debit_account_id}","credit_account_id":"{credit_account_id}","amount":"{amount}""#
+            );
+            let line = format!(
+                r#"{{"op":"create_payment","id":"{id}","ledger":{ledger},"description":{description},"legs":[{{{leg}}}]}}"#
+            );
+            let reply: serde_json::Value =
+                serde_json::from_str(&client.execute(&line).await?).unwrap_or_default();
+            let status = reply["results"][0]["status"].as_str().unwrap_or("malformed_response");
+            count_and_failed_statuses(
+                [status].into_iter(),
+                [CreateTransferStatus::Created.name(), CreateTransferStatus::Exists.name()],
+            )
+        }
         ShardCommand::Loans(command) => {
             let wire::LoanCommandReply { results, .. } = client.submit_loan_command(command).await?;
             count_and_failed_statuses(

@@ -52,6 +52,9 @@ pub(crate) struct Arguments {
     /// A report printed by `fen bench scale --json`. It replaces the assumed CPU costs of cross-shard transfers and of a large cluster.
     #[arg(long, value_name = "FILE.json")]
     scale: Option<PathBuf>,
+    /// A report printed by `fen bench online --json`, with the workload `described` or `balances`. It replaces the assumed CPU time of a single payment or a lookup.
+    #[arg(long, value_name = "FILE.json")]
+    online: Vec<PathBuf>,
     /// A report printed by `fen bench aging --json`. It adds the cost of a bank whose accounts have microloans.
     #[arg(long, value_name = "FILE.json")]
     aging: Option<PathBuf>,
@@ -105,6 +108,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     if let Some(path) = &arguments.scale {
         ScaleReport::read(path)?.set_cpu_factors(&mut prices.usage)?;
     }
+    arguments.online.iter().try_for_each(|path| prices.usage.read_online_report(path))?;
     let capacity = CapacityModel::fit_to_reports(&reports)?;
     let (cost, scales) = (calculate_cost(&capacity, &prices), costs_by_bank_size(&capacity, &prices));
     let with_loans = lending_cost(arguments, &capacity, &prices)?;
@@ -208,7 +212,7 @@ fn format_summary(prices: &Prices, cost: &CostEstimate, commit: &str) -> String 
     let share = cost.yuan_per_account_year / REFERENCE_YUAN_PER_ACCOUNT_YEAR * 100.0;
     let lines = [
         format!(
-            "{:.0} nodes ({}): memory requires {:.2}, the peak hour {:.2}, and history would fill \
+            "{:.0} nodes at each site ({}): memory requires {:.2}, the peak hour {:.2}, and history would fill \
              the disks of {:.2}",
             cost.nodes,
             prices.node.name,
@@ -221,7 +225,7 @@ fn format_summary(prices: &Prices, cost: &CostEstimate, commit: &str) -> String 
             cost.accounts_per_node, cost.mean_per_second, cost.peak_per_second
         ),
         format!(
-            "{:.0} GB of transfers on all replicas at full retention, and {:.0} GB in object storage",
+            "{:.0} GB of transfers on all replicas of a site at full retention, and {:.0} GB in object storage",
             cost.disk_gigabytes, cost.object_gigabytes
         ),
         format!(

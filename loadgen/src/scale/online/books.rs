@@ -7,7 +7,7 @@ use crate::scale::pace::ShardCommand;
 use crate::target::Target;
 use fen_book::loan::order::LoanAction;
 use fen_connection::report_query;
-use fen_ledger::{AccountFlags, AccountId, Amount, LoanCommand, LoanNumber};
+use fen_ledger::{AccountFlags, AccountId, Amount, LoanCommand, LoanNumber, Transfer};
 use std::collections::HashMap;
 
 /// The amounts that were disbursed and repaid on one loan, in fen.
@@ -19,13 +19,13 @@ struct LoanTotals {
 
 /// The expected totals of every account and loan.
 #[derive(Default)]
-pub(super) struct ExpectedBooks {
+pub struct ExpectedBooks {
     balances: HashMap<AccountId, ExpectedBalances>,
     /// The accounts that must not be overdrawn.
     limited_accounts: Vec<AccountId>,
     loans: HashMap<LoanNumber, LoanTotals>,
     /// The loans, in the order of their acknowledgement.
-    pub(super) loan_ids: Vec<LoanNumber>,
+    pub loan_ids: Vec<LoanNumber>,
 }
 
 fn minor_units(amount: Amount) -> u64 {
@@ -34,7 +34,7 @@ fn minor_units(amount: Amount) -> u64 {
 
 impl ExpectedBooks {
     /// Adds the effects of a request in which every event succeeded.
-    pub(super) fn record(&mut self, request: &ShardCommand) {
+    pub fn record(&mut self, request: &ShardCommand) {
         match request {
             ShardCommand::CreateAccounts(accounts) => {
                 for account in accounts {
@@ -46,10 +46,10 @@ impl ExpectedBooks {
             }
             ShardCommand::CreateTransfers(transfers) => {
                 for transfer in transfers {
-                    self.account(transfer.debit_account_id).debits_posted += minor_units(transfer.amount);
-                    self.account(transfer.credit_account_id).credits_posted += minor_units(transfer.amount);
+                    self.record_transfer(transfer);
                 }
             }
+            ShardCommand::Pay(transfer, _) => self.record_transfer(transfer),
             ShardCommand::Loans(LoanCommand::Orders(orders)) => {
                 for order in orders {
                     self.record_loan_event(order.loan_id, &order.act);
@@ -59,9 +59,25 @@ impl ExpectedBooks {
         }
     }
 
+    /// Returns the debits and the credits that an account must have.
+    pub fn totals_of(&self, account: AccountId) -> Option<[u64; 2]> {
+        self.balances.get(&account).map(|totals| [totals.debits_posted, totals.credits_posted])
+    }
+
+    /// Returns what was disbursed on a loan, less what was repaid.
+    pub fn owed_on(&self, loan: LoanNumber) -> Option<i128> {
+        self.loans.get(&loan).map(|totals| totals.disbursed - totals.repaid)
+    }
+
+    fn record_transfer(&mut self, transfer: &Transfer) {
+        self.account(transfer.debit_account_id).debits_posted += minor_units(transfer.amount);
+        self.account(transfer.credit_account_id).credits_posted += minor_units(transfer.amount);
+    }
+
     fn record_loan_event(&mut self, loan: LoanNumber, action: &LoanAction) {
         if let LoanAction::Disburse(opening) = action {
-            self.account(opening.account_id).credits_posted += minor_units(opening.amount);
+            self.account(action.payment_account().unwrap_or_default()).credits_posted +=
+                minor_units(opening.amount);
             self.loans.entry(loan).or_default().disbursed += i128::from(minor_units(opening.amount));
             self.loan_ids.push(loan);
         } else if let LoanAction::Repay { account_id, amount, .. } = action {
@@ -75,7 +91,10 @@ impl ExpectedBooks {
     }
 
     /// Runs the ledger's own audit, and compares every account and loan. Returns nothing if all is correct.
-    pub(super) fn find_mismatches(&self, target: &dyn Target) -> LoadResult<Vec<String>> {
+    ///
+    /// # Errors
+    /// Returns an error if the ledger does not respond.
+    pub fn find_mismatches(&self, target: &dyn Target) -> LoadResult<Vec<String>> {
         let mut errors = Vec::new();
         target.audit(&mut errors)?;
         errors.extend(find_balance_mismatches(target, self.balances.iter().map(|(id, sums)| (*id, *sums)))?);
@@ -110,7 +129,7 @@ mod tests {
     use crate::scenario::lending::{business_date, close_days, create_product};
     use crate::workload::CNY_LEDGER;
     use fen_book::loan::order::LoanOperation;
-    use fen_ledger::{Code, Ledger, LoanNumber, Timestamp, Transfer, TransferId};
+    use fen_ledger::{Code, Ledger, LoanNumber, Timestamp, TransferId};
 
     const CUSTOMERS: Borrowers = Borrowers { seed: 1, number_offset: 0, count: 2, auto_debit: false };
 
