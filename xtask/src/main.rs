@@ -7,7 +7,6 @@
 mod artifacts;
 mod changed;
 mod clients;
-mod pgo;
 mod tests;
 
 use std::ffi::OsStr;
@@ -29,7 +28,6 @@ usage: cargo xtask test      runs all tests; --no-run only builds them
        cargo xtask proto     regenerates the Rust code of the client protocol from fen.proto
        cargo xtask dist [--program FILE] [--try]
                              builds a tarball, a .deb and a container image in target/packages; --try installs and tests each
-       cargo xtask pgo       builds target/pgo/fen with profile-guided optimisation (needs llvm-profdata and wrk)
        cargo xtask keep VERSION
                              records the data, responses and documented programs of this release in compat/VERSION
        cargo xtask mutants [--seed N] [--all] [CRATE]
@@ -530,7 +528,6 @@ fn main() -> ExitCode {
         "bless" => run_cargo_steps(UPDATE_GOLDEN_FILES_STEPS),
         "proto" => run_cargo(&["run", "--quiet", "--locked", "--package", "fen-api-generate"]),
         "dist" => package_binary(rest),
-        "pgo" => pgo::build_optimised_program(),
         "keep" => record_compatibility_fixtures(rest),
         "mutants" => run_mutation_tests(rest),
         "money-mutations" => run_money_mutations(rest),
