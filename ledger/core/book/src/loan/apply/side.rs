@@ -167,6 +167,7 @@ impl Book {
             plan.external_account_change,
             &mut legs,
         );
+        legs.extend(self.merchant_fee_leg(plan));
         let count = legs.iter().take_while(|leg| [leg.debit, leg.credit].contains(&stand_in)).count();
         let chain = PostingTransferChain {
             legs: &legs,
