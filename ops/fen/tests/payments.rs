@@ -359,3 +359,31 @@ fn export_rebuilds_open_expired_and_refunded_payments() {
     let excess = json!({"op": "refund_payment", "id": 203, "payment_id": 200, "amount": 41});
     assert_eq!(status(&mut session, &excess), "exceeds_refundable_amount");
 }
+
+/// Concurrent requests create each other's keys.
+#[test]
+fn concurrent_first_descriptions_are_all_stored() {
+    let (nodes, endpoints) = start_cluster();
+    add_shard(&nodes, &endpoints);
+    let open = || Session::start(&["--endpoint", &endpoints]);
+    let events: Vec<_> = (1..=49).map(|id| json!({"id": id, "ledger": 156, "code": 1})).collect();
+    let mut reader = open();
+    assert_eq!(status(&mut reader, &json!({"op": "create_accounts", "events": events})), "created");
+    // Two payments of each customer, from different sessions.
+    let pay_from = |first: u64| {
+        let mut session = open();
+        for id in (first..=96).step_by(12) {
+            let (legs, text) = ([leg(id.div_ceil(2), 49, 1)], format!("Invoice {id}"));
+            let payment = json!({"op": "create_payment", "id": id, "legs": legs, "description": text});
+            assert_eq!(status(&mut session, &payment), "created");
+        }
+    };
+    std::thread::scope(|scope| {
+        for first in 1..=12 {
+            scope.spawn(move || pay_from(first));
+        }
+    });
+    for id in 1..=96 {
+        assert_eq!(lookup(&mut reader, id)["description"], format!("Invoice {id}"));
+    }
+}
