@@ -48,8 +48,7 @@ pub(crate) fn merge_runs(
                 .visit_while(is_in_bucket, |(hash, offset)| entries.push((hash, *first_offset + offset)));
             read.map_err(error_with_path(path))?;
         }
-        // A stable sort keeps the positions of equal hashes in ascending order.
-        entries.sort_by_key(|(hash, _)| *hash);
+        entries.sort_unstable_by_key(|(hash, offset)| u64::from(*hash) << 32 | u64::from(*offset));
         writer.push_bucket(&entries).map_err(error_with_path(&path))?;
         entries_since_pause += entries.len();
         if entries_since_pause >= ENTRIES_PER_PAUSE {
