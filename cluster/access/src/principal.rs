@@ -12,6 +12,7 @@ use data_encoding::HEXLOWER;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 use std::str::FromStr;
+use std::sync::Arc;
 use thiserror::Error;
 use x509_parser::error::X509Error;
 use x509_parser::extensions::GeneralName;
@@ -99,10 +100,11 @@ pub enum CertificateIdentityError {
     Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize, derive_more::Display,
 )]
 #[serde(try_from = "String", into = "String")]
-#[display("{}/{}", self.kind.name(), self.name)]
+#[display("{qualified_name}")]
 pub struct Principal {
     kind: PrincipalKind,
-    name: String,
+    /// The kind, a slash and the name. Every call of a connection shares it.
+    qualified_name: Arc<str>,
 }
 
 impl Principal {
@@ -120,7 +122,7 @@ impl Principal {
         if !is_valid_name || !is_valid_for_kind {
             return Err(PrincipalError::InvalidName(name.to_owned()));
         }
-        Ok(Self { kind, name: name.to_ascii_lowercase() })
+        Ok(Self { kind, qualified_name: format!("{}/{}", kind.name(), name.to_ascii_lowercase()).into() })
     }
 
     /// Returns the principal for a token's subject, which may be any 1 to 255 printable ASCII characters. A
@@ -132,7 +134,7 @@ impl Principal {
     pub fn from_subject(kind: PrincipalKind, subject: &str) -> Result<Self, PrincipalError> {
         // A subject that imitates a derived name must not get that name's roles.
         let is_own_name =
-            |principal: &Self| principal.name == subject && !is_hashed_oidc_subject_name(subject);
+            |principal: &Self| principal.name() == subject && !is_hashed_oidc_subject_name(subject);
         if let Some(principal) = Self::new(kind, subject).ok().filter(is_own_name) {
             return Ok(principal);
         }
@@ -171,9 +173,18 @@ impl Principal {
         self.kind
     }
 
+    fn name(&self) -> &str {
+        &self.qualified_name[self.kind.name().len() + 1..]
+    }
+
+    /// Returns the display form.
+    pub fn qualified_name(&self) -> &Arc<str> {
+        &self.qualified_name
+    }
+
     /// Returns the short display form, which for a person is the bare name.
     pub fn short_name(&self) -> String {
-        if self.kind == PrincipalKind::Person { self.name.clone() } else { self.to_string() }
+        if self.kind == PrincipalKind::Person { self.name().to_owned() } else { self.to_string() }
     }
 
     /// Returns whether a name typed by a user refers to this principal.

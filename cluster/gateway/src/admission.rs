@@ -238,10 +238,10 @@ pub(crate) async fn authorise_and_forward_call(
 ) -> Response {
     let (context, delayed_until) = (gateway.context(), gateway.pause_detector.delay_end());
     let headers = request.headers();
-    let matched = request.extensions().get::<MatchedPath>().map(MatchedPath::as_str);
-    let (named_call, call) = call_operations::classify_call(request.method(), request.uri().path(), matched);
-    let call = call.to_owned();
-    let upgraded = wait_for_upgrade(&context, named_call, &call, headers).await;
+    let (uri, route) = (request.uri().clone(), request.extensions().get::<MatchedPath>().cloned());
+    let (named_call, call) =
+        call_operations::classify_call(request.method(), uri.path(), route.as_ref().map(MatchedPath::as_str));
+    let upgraded = wait_for_upgrade(&context, named_call, call, headers).await;
     // The directory is read after the wait, because the grants may have changed during it.
     let (control, directory) = (&context.access_control, context.shard_router.directory());
     let is_enforced = directory.access_control.are_grants_enforced();
@@ -265,7 +265,7 @@ pub(crate) async fn authorise_and_forward_call(
             let anonymous =
                 Caller::new(None, "", request.extensions().get::<ClientPeer>().map(|peer| peer.remote_ip));
             anonymous.record_rejection(reason.clone());
-            control.audit_call(&anonymous, is_enforced, &call, "refused");
+            control.audit_call(&anonymous, is_enforced, call, "refused");
             return unauthenticated_response(headers, &reason);
         }
     };
@@ -278,8 +278,8 @@ pub(crate) async fn authorise_and_forward_call(
     };
     let has_certificates = context.health_probe.tls_credentials().is_some();
     let decision = decision
-        .and_then(|()| if has_certificates { admit(&directory, &caller, named_call, &call) } else { Ok(()) })
-        .and_then(|()| sites::check_call_is_served(&context, &call))
+        .and_then(|()| if has_certificates { admit(&directory, &caller, named_call, call) } else { Ok(()) })
+        .and_then(|()| sites::check_call_is_served(&context, call))
         .and(upgraded);
     let audit = control.audit_on_drop(&caller, is_enforced, call);
     let mut response = match decision {

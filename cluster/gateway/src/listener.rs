@@ -261,9 +261,10 @@ async fn with_call_metrics<F: Future<Output = Response>>(
     serve: impl FnOnce(Request) -> F,
 ) -> Response {
     let started = Instant::now();
-    let route = request.extensions().get::<MatchedPath>().map(MatchedPath::as_str);
-    let call = call_operations::call_label(request.uri().path(), route).unwrap_or("other").to_owned();
-    let span = traces::client_call_span(&call, request.headers());
+    let (uri, route) = (request.uri().clone(), request.extensions().get::<MatchedPath>().cloned());
+    let call =
+        call_operations::call_label(uri.path(), route.as_ref().map(MatchedPath::as_str)).unwrap_or("other");
+    let span = traces::client_call_span(call, request.headers());
     let response = serve(request).instrument(span.clone()).await;
     if response.extensions().get::<request_ids::IssuedIdMarker>().is_some() {
         // The client sends the call again, and that attempt is counted.
@@ -272,7 +273,7 @@ async fn with_call_metrics<F: Future<Output = Response>>(
     let outcome = call_outcome_label(&response);
     traces::record_outcome(&span, outcome);
     metrics_page::record_completed_call(
-        if outcome == UNKNOWN_CALL_LABEL { "other".to_owned() } else { call },
+        if outcome == UNKNOWN_CALL_LABEL { "other" } else { call },
         started,
         outcome,
     );

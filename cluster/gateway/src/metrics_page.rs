@@ -8,8 +8,10 @@ use fen_api::wire;
 use fen_net::NodeId;
 use fen_node::{NodeContext, payment_latency};
 use fen_shard::proposer::Proposer;
+use metrics::{Counter, Histogram};
 use metrics_exporter_prometheus::{Matcher, PrometheusBuilder, PrometheusHandle};
-use std::collections::BTreeSet;
+use std::cell::RefCell;
+use std::collections::{BTreeSet, HashMap};
 use std::sync::OnceLock;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -88,12 +90,27 @@ fn register_metric_descriptions() {
 }
 
 /// Records a completed call, by name and outcome.
-pub(crate) fn record_completed_call(call: String, started: Instant, outcome: &'static str) {
-    if payment_latency::is_payment_call(&call) {
-        payment_latency::record_latency(started.elapsed());
+pub(crate) fn record_completed_call(call: &str, started: Instant, outcome: &'static str) {
+    type SeriesByCall = HashMap<String, (Histogram, Counter)>;
+    thread_local! {
+        /// The series of each outcome and call. The registry would allocate their labels for every lookup.
+        static SERIES: RefCell<HashMap<&'static str, SeriesByCall>> = RefCell::default();
     }
-    metrics::histogram!("fen_call_seconds", "call" => call.clone()).record(started.elapsed().as_secs_f64());
-    metrics::counter!("fen_calls_total", "call" => call, "outcome" => outcome).increment(1);
+    let elapsed = started.elapsed();
+    if payment_latency::is_payment_call(call) {
+        payment_latency::record_latency(elapsed);
+    }
+    SERIES.with_borrow_mut(|series| {
+        let series = series.entry(outcome).or_default();
+        if !series.contains_key(call) {
+            let seconds = metrics::histogram!("fen_call_seconds", "call" => call.to_owned());
+            let total = metrics::counter!("fen_calls_total", "call" => call.to_owned(), "outcome" => outcome);
+            series.insert(call.to_owned(), (seconds, total));
+        }
+        let (seconds, total) = &series[call];
+        seconds.record(elapsed.as_secs_f64());
+        total.increment(1);
+    });
 }
 
 /// Counts a client connection that was rejected or aborted.

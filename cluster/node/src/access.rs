@@ -184,7 +184,7 @@ impl NodeAccess {
         &'a self,
         caller: &'a Caller,
         is_enforced: bool,
-        api_call: String,
+        api_call: &'a str,
     ) -> CallAuditGuard<'a> {
         CallAuditGuard { access: self, caller, is_enforced, api_call, outcome: None }
     }
@@ -237,7 +237,7 @@ pub struct CallAuditGuard<'a> {
     access: &'a NodeAccess,
     caller: &'a Caller,
     is_enforced: bool,
-    api_call: String,
+    api_call: &'a str,
     /// `None` until the call has a response.
     outcome: Option<&'static str>,
 }
@@ -264,7 +264,7 @@ impl Drop for CallAuditGuard<'_> {
         self.access.audit_call(
             self.caller,
             self.is_enforced,
-            &self.api_call,
+            self.api_call,
             self.outcome.unwrap_or("unavailable"),
         );
     }
@@ -349,7 +349,7 @@ mod tests {
         ] {
             let caller = Caller::new(Some("service/app".parse().unwrap()), "certificate", None);
             caller.record_operation(operation, String::new);
-            let audit = access.audit_on_drop(&caller, true, String::new());
+            let audit = access.audit_on_drop(&caller, true, "");
             if let Some(outcome) = outcome {
                 audit.finish(outcome);
             }

@@ -499,7 +499,7 @@ impl ShardRouter {
     /// Returns the leader that this node's replica follows. A replica with a full disk does not learn of new leaders.
     fn remote_leader_of_local_replica(&self, group: GroupId) -> Option<NodeId> {
         let proposer = self.proposer(group).filter(|proposer| !proposer.is_disk_full())?;
-        proposer.group().status().leader.filter(|leader| *leader != self.node)
+        proposer.group().term_and_leader().1.filter(|leader| *leader != self.node)
     }
 
     /// Picks the next replica to try: this node first, if it holds the shard and can write, then the others

@@ -438,6 +438,16 @@ impl Replica {
         GroupStatus { stop_reason: self.halt_reason.get().cloned().or(status.stop_reason), ..status }
     }
 
+    /// Returns the `term` and the `leader` of [`Self::status`], without building the rest.
+    pub fn term_and_leader(&self) -> (u64, Option<NodeId>) {
+        let metrics = self.raft.metrics();
+        let (term, leader, is_leader) = {
+            let metrics = metrics.borrow_watched();
+            (metrics.current_term, metrics.current_leader, metrics.state == ServerState::Leader)
+        };
+        (term, leader.map(NodeId).filter(|_| !(is_leader && self.is_stalled_follower())))
+    }
+
     /// Returns the term to pass to [`Self::start_proposal`], if Raft last reported this replica as the leader. It remains
     /// set after the replica has failed, or was deposed while blocked on its disk. The proposal then returns the cause.
     pub fn leader_term(&self) -> Option<u64> {

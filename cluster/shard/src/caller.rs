@@ -172,7 +172,7 @@ impl Caller {
         let principal = self.principal.as_ref().filter(|principal| principal.kind() != PrincipalKind::Node);
         let logged_identity = principal
             .zip(grants)
-            .map(|(principal, grants)| LoggedIdentity::new(Arc::from(principal.to_string()), grants));
+            .map(|(principal, grants)| LoggedIdentity::new(principal.qualified_name().clone(), grants));
         Self { logged_identity: Mutex::new(logged_identity), ..self }
     }
 

@@ -7,9 +7,10 @@
 
 use super::body::FullBody;
 use super::{call_from_headers, error_response, ok_json, to_json};
-use crate::{ExecuteError, Gateway};
-use axum::extract::State;
-use axum::http::{HeaderMap, header};
+use crate::{CallContext, ExecuteError, Gateway};
+use axum::extract::{FromRequestParts, State};
+use axum::http::request::Parts;
+use axum::http::{HeaderValue, header};
 use axum::response::{IntoResponse, Response};
 use fen_api::LEADER_ADDRESS_METADATA_KEY;
 use fen_book::{CreateAccountStatus, CreateTransferStatus};
@@ -17,32 +18,42 @@ use fen_shard::kind;
 use schemars::JsonSchema;
 use serde::Serialize;
 use std::collections::BTreeMap;
+use std::convert::Infallible;
+
+/// Unlike the extractor of all headers, it does not copy them.
+impl<S: Sync> FromRequestParts<S> for CallContext {
+    type Rejection = Infallible;
+
+    async fn from_request_parts(parts: &mut Parts, _state: &S) -> Result<Self, Infallible> {
+        Ok(call_from_headers(&parts.headers))
+    }
+}
 
 /// Creates accounts.
 pub(super) async fn create_packed_accounts(
     State(gateway): State<Gateway>,
-    headers: HeaderMap,
+    call: CallContext,
     records: FullBody,
 ) -> Response {
-    submit(&gateway, kind::CREATE_ACCOUNTS, &headers, records).await
+    submit(&gateway, kind::CREATE_ACCOUNTS, &call, records).await
 }
 
 /// Posts transfers.
 pub(super) async fn post_packed_transfers(
     State(gateway): State<Gateway>,
-    headers: HeaderMap,
+    call: CallContext,
     records: FullBody,
 ) -> Response {
-    submit(&gateway, kind::CREATE_TRANSFERS, &headers, records).await
+    submit(&gateway, kind::CREATE_TRANSFERS, &call, records).await
 }
 
-async fn submit(gateway: &Gateway, kind: u16, headers: &HeaderMap, FullBody(records): FullBody) -> Response {
-    let call = call_from_headers(headers);
-    match gateway.submit_records(kind, records, &call).await {
+async fn submit(gateway: &Gateway, kind: u16, call: &CallContext, FullBody(records): FullBody) -> Response {
+    match gateway.submit_records(kind, records, call).await {
         Ok(results) => {
             let mut response =
-                ([(header::CONTENT_TYPE, "application/octet-stream")], results).into_response();
-            let leader = gateway.leader_hint(&call).and_then(|address| address.parse().ok());
+                ([(header::CONTENT_TYPE, HeaderValue::from_static("application/octet-stream"))], results)
+                    .into_response();
+            let leader = gateway.leader_hint(call).and_then(|address| address.parse().ok());
             if let Some(leader) = leader {
                 response.headers_mut().insert(LEADER_ADDRESS_METADATA_KEY, leader);
             }

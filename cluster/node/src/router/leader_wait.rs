@@ -29,7 +29,7 @@ impl ShardRouter {
         request: &PeerRequest,
     ) -> Result<Bytes, ServeError> {
         // A replica that has not joined its group yet would never learn of a leader.
-        let replica = self.proposer(group).map(|proposer| (proposer.group().status().term, proposer));
+        let replica = self.proposer(group).map(|proposer| (proposer.group().term_and_leader().0, proposer));
         let replica = replica.filter(|(term, _)| *term > 0);
         let is_command =
             matches!(request, PeerRequest::SubmitCommand(_) | PeerRequest::SubmitCrossShardBatch(..));
