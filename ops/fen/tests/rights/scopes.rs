@@ -7,7 +7,7 @@ use crate::bank::{Bank, CNY, USD};
 use fen_access::access::Scope;
 use fen_access::request::{AccessControlRequest, AccessReply};
 use fen_access::{Operation, Role};
-use fen_api::ClientError;
+use fen_api::{ClientError, ErrorCause};
 use fen_book::loan::command::LoanCommand;
 use fen_book::loan::order::LoanOperation;
 use fen_json::command::{ExecCommand, parse_command};
@@ -195,4 +195,25 @@ async fn blocked_holder_in_another_currency(bank: &Bank) {
         }
     }
     assert!(revealing_count > 0, "no debtor is on another shard than the holder");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn loan_that_pays_a_merchant_needs_the_rights_to_lend_and_to_pay() {
+    let mut bank = Bank::with_nodes(1, 2);
+    let [lends, pays, grants] =
+        [Role::LoanOfficer, Role::Teller, Role::SecurityOfficer].map(|role| (role, Scope::default()));
+    bank.add_user("lender", std::slice::from_ref(&lends)).await;
+    bank.add_user("teller", std::slice::from_ref(&pays)).await;
+    bank.add_user("both", &[lends, pays]).await;
+    for name in ["sun", "wu"] {
+        bank.add_user(name, std::slice::from_ref(&grants)).await;
+    }
+    bank.enforce_grants("sun").await;
+    let purchase = json!({"op": "disburse", "id": 900, "loan_id": 900, "product_id": 103, "account_id": 1003,
+        "amount": "50000", "annual_rate": "12", "periods": 12, "merchant": {"account_id": 1001}});
+    for name in ["lender", "teller"] {
+        let error = bank.execute_as(name, &purchase).await.unwrap_err();
+        assert!(matches!(error.error_cause(), Some(ErrorCause::MissingRole { .. })), "{name}: {error}");
+    }
+    bank.create_as("both", &purchase).await;
 }
