@@ -42,8 +42,12 @@ pub trait BatchSender: Clone + Send + Sync + 'static {
     /// Returns the queue of calls that are waiting to be sent.
     fn batcher(&self) -> &Batcher;
 
-    /// Makes one attempt to send the transfers of several calls as a single request.
-    fn send_merged(&self, transfers: &[Transfer]) -> impl Future<Output = MergedBatchSendOutcome> + Send;
+    /// Makes one attempt to send the transfers of several calls as a single request, with their attachments one after the other.
+    fn send_merged(
+        &self,
+        transfers: &[Transfer],
+        attachments: Vec<u8>,
+    ) -> impl Future<Output = MergedBatchSendOutcome> + Send;
 }
 
 /// The outcome of [`BatchSender::send_merged`].
@@ -73,6 +77,7 @@ struct CallQueue {
 
 struct QueuedCall {
     transfers: Vec<Transfer>,
+    attachment: Vec<u8>,
     outcome_sender: oneshot::Sender<CallMergeOutcome>,
 }
 
@@ -151,19 +156,26 @@ fn can_merge_call(transfers: &[Transfer]) -> bool {
 pub async fn merge_with_concurrent_calls(
     sender: &impl BatchSender,
     transfers: &[Transfer],
+    attachment: Vec<u8>,
 ) -> CallMergeOutcome {
     if can_merge_call(transfers) && !sender.batcher().is_merging_paused() {
-        enqueue_call(sender, transfers).await.unwrap_or(CallMergeOutcome::Unmerged { was_sent: true })
+        enqueue_call(sender, transfers, attachment)
+            .await
+            .unwrap_or(CallMergeOutcome::Unmerged { was_sent: true })
     } else {
         CallMergeOutcome::Unmerged { was_sent: false }
     }
 }
 
-fn enqueue_call(client: &impl BatchSender, transfers: &[Transfer]) -> oneshot::Receiver<CallMergeOutcome> {
+fn enqueue_call(
+    client: &impl BatchSender,
+    transfers: &[Transfer],
+    attachment: Vec<u8>,
+) -> oneshot::Receiver<CallMergeOutcome> {
     let (outcome_sender, dispatched) = oneshot::channel();
     let needs_dispatcher = {
         let mut queue = client.batcher().unsent_calls.lock();
-        queue.calls.push_back(QueuedCall { transfers: transfers.to_vec(), outcome_sender });
+        queue.calls.push_back(QueuedCall { transfers: transfers.to_vec(), attachment, outcome_sender });
         !std::mem::replace(&mut queue.has_dispatcher, true)
     };
     if needs_dispatcher {
@@ -202,7 +214,8 @@ async fn send_queued_calls(client: impl BatchSender) {
 
 async fn send_calls_as_one_request(client: &impl BatchSender, calls: Vec<QueuedCall>) {
     let events: Vec<Transfer> = calls.iter().flat_map(|call| &call.transfers).copied().collect();
-    let was_sent = match client.send_merged(&events).await {
+    let attachments = calls.iter().flat_map(|call| &call.attachment).copied().collect();
+    let was_sent = match client.send_merged(&events, attachments).await {
         MergedBatchSendOutcome::Succeeded(submitted) if submitted.results.len() == events.len() => {
             return distribute_results_to_calls(calls, &submitted);
         }
@@ -239,7 +252,14 @@ mod tests {
 
     fn sample_queued_call(events: usize) -> (QueuedCall, oneshot::Receiver<CallMergeOutcome>) {
         let (outcome_sender, dispatched) = oneshot::channel();
-        (QueuedCall { transfers: vec![Transfer::default(); events], outcome_sender }, dispatched)
+        (
+            QueuedCall {
+                transfers: vec![Transfer::default(); events],
+                attachment: Vec::new(),
+                outcome_sender,
+            },
+            dispatched,
+        )
     }
 
     #[test]

@@ -240,6 +240,11 @@ impl NodeContext {
         Ok(proposer.group().read_local(|machine| machine.books().customer_records_view()).await?)
     }
 
+    /// Like [`Self::read_local_replica_records`], but without the payment texts and without waiting for the state machine.
+    fn local_customer_details(&self, group: GroupId) -> Result<Arc<CustomerRecordsView>, ServeError> {
+        Ok(self.shard_router.proposer(group).ok_or(ServeError::NotLeader(None))?.customer_details())
+    }
+
     /// Rejects changes on a standby or a fenced site.
     fn check_site_is_writable(&self) -> Result<(), ServeError> {
         match self.shard_router.read_only_reason() {

@@ -349,9 +349,7 @@ impl ShardLedger {
             ShardCommand::Split(step, command) => {
                 self.apply_split_command(proposed_time_ns, step, &command).map(Ok)
             }
-            ShardCommand::CustomerRecords(command) => {
-                Ok(self.apply_customer_command(proposed_time_ns, *command))
-            }
+            ShardCommand::CustomerRecords(command) => self.apply_customer_command(proposed_time_ns, *command),
             ShardCommand::RecoveredReceivablePayment => {
                 let payment =
                     Transfer::read_from_bytes(body).map_err(|_| invalid_entry_error("malformed payment"))?;

@@ -7,12 +7,13 @@
 //! replace them. Erasing a customer removes their payment texts, and no text with an earlier version is stored afterwards.
 //! A client's request is applied at most once; see `customer_records/requests.rs`.
 //!
-//! **Limits.** Details and tombstones are *resident*: they are held in memory. Payment texts are *paged*: memory holds only their
-//! headers, and the checkpoint their ciphertext; see `customer_records/payment_texts.rs`. A clone shares the slots with
+//! **Limits.** Details and tombstones are *resident*: they are held in memory. Payment texts are *paged*: memory holds only an
+//! index, and the checkpoint their ciphertext; see `customer_records/payment_texts.rs`. A clone shares the slots with
 //! the original, so it costs nothing and shows which slots have changed since.
 
 mod codec;
 mod compact_map;
+mod description_index;
 mod descriptions;
 mod payment_texts;
 mod requests;
@@ -35,6 +36,7 @@ use fen_store::checkpoint::{CheckpointError, Generation, PageId};
 use payment_texts::PaymentTexts;
 use serde::{Deserialize, Serialize};
 use slot_map::SlotMap;
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::sync::{Arc, LazyLock};
@@ -149,11 +151,6 @@ impl RecordHeader {
     pub fn is_erased(&self) -> bool {
         self.ciphertext_bytes == 0
     }
-
-    /// Returns whether the record needs a key of its own. A tombstone does not, nor a text under its customer's key.
-    pub fn has_own_key(&self) -> bool {
-        !self.is_erased() && self.key_id != descriptions::CUSTOMERS_KEY_ID
-    }
 }
 
 /// Replaces a record if it still has the expected version, which is 0 for a record that does not exist.
@@ -201,7 +198,7 @@ struct CustomerRecordsState {
     /// The resident records. No id is both here and in `paged_texts`.
     records_by_slot: SlotMap<Arc<SlotCustomerRecords>>,
     paged_texts: PaymentTexts,
-    /// The payers of all payment texts, partitioned by a hash of the payment to keep each copy on write small.
+    /// The payers of the texts other than descriptions, partitioned by a hash of the payment to keep each copy on write small.
     payers_by_payment: SlotMap<Arc<PaymentPayerPairs>>,
     recent_requests: RecentRequests,
     has_migrated_local_files: bool,
@@ -216,8 +213,8 @@ impl CustomerRecordsState {
     }
 
     fn remove_resident_record(&mut self, id: CustomerRecordId) {
-        if let Some(records) = self.records_by_slot.get_mut(id.slot())
-            && records.get(&id).is_some()
+        if self.records_by_slot.get(id.slot()).is_some_and(|records| records.get(&id).is_some())
+            && let Some(records) = self.records_by_slot.get_mut(id.slot())
         {
             *records = Arc::new(records.remove(&id).0);
         }
@@ -251,7 +248,7 @@ impl CustomerRecords {
         self.0.records_by_slot.get(id.slot())?.get(&id)
     }
 
-    /// Returns the header of a record or of its tombstone.
+    /// Returns the header of a record or of its tombstone. A description has none.
     pub fn get(&self, id: CustomerRecordId) -> Option<RecordHeader> {
         self.resident_record(id)
             .map(EncryptedCustomerRecord::header)
@@ -348,8 +345,28 @@ impl CustomerRecords {
             .chain(self.0.paged_texts.headers_of_payer(customer_id))
     }
 
-    /// Returns the latest live text of a payment.
-    pub fn payment_text_record_id(&self, payment: u64) -> Option<CustomerRecordId> {
+    /// Returns `false` if a payment certainly has no text.
+    pub fn may_have_text(&self, payment: u64) -> bool {
+        self.0.paged_texts.may_have_description(payment) || self.payment_text_record_id(payment).is_some()
+    }
+
+    /// Returns the latest live text of each payment that has one. Blocks while it reads them from disk.
+    pub fn read_payment_texts(
+        &self,
+        payments: &BTreeSet<u64>,
+    ) -> io::Result<BTreeMap<CustomerRecordId, EncryptedCustomerRecord>> {
+        let ids: Vec<_> =
+            payments.iter().filter_map(|payment| self.payment_text_record_id(*payment)).collect();
+        let descriptions = self.0.paged_texts.read_descriptions(payments)?.into_iter();
+        let descriptions = descriptions.filter(|(id, record)| self.is_description_live(*id, record));
+        let mut texts: Vec<_> = self.read_live_records(&ids)?.into_iter().chain(descriptions).collect();
+        texts.sort_by_key(|(id, record)| (id.payment_id_low_bits, Reverse(record.version)));
+        texts.dedup_by_key(|(id, _)| id.payment_id_low_bits);
+        Ok(texts.into_iter().collect())
+    }
+
+    /// Returns the latest live text of a payment that has a key of its own.
+    fn payment_text_record_id(&self, payment: u64) -> Option<CustomerRecordId> {
         let payers = self.0.payers_by_payment.get(slot_of_customer(payment))?.rows_with_prefix(payment);
         let texts = payers
             .map(|[_, payer]| CustomerRecordId { customer_id: payer, payment_id_low_bits: Some(payment) });
@@ -367,6 +384,9 @@ impl CustomerRecords {
     }
 
     fn changed_resident_slots(&self, other: &Self) -> BTreeSet<Slot> {
+        if self.shares_resident_records(other) {
+            return BTreeSet::new();
+        }
         let is_shared = |slot: &Slot| {
             self.0
                 .records_by_slot
@@ -395,8 +415,8 @@ impl CustomerRecords {
     }
 
     /// Applies a command that was proposed at `now_ns`. Returns `false` if a record has another version than the command expects,
-    /// or its request is not new.
-    pub fn apply(&mut self, command: CustomerRecordsCommand, now_ns: u64) -> bool {
+    /// or its request is not new. Fails if it replaces a description whose page cannot be read.
+    pub fn apply(&mut self, command: CustomerRecordsCommand, now_ns: u64) -> io::Result<bool> {
         let is_later = |write: &RecordWrite| {
             write.record.version > write.expected_version
                 // A customer's tombstone also covers their payment texts.
@@ -408,7 +428,7 @@ impl CustomerRecords {
             && command.writes.iter().all(is_later)
             && command.receipt.as_ref().is_none_or(|receipt| self.recent_requests().accepts(receipt, now_ns));
         if !is_applicable {
-            return false;
+            return Ok(false);
         }
         for RecordWrite { id, record, .. } in command.writes {
             // An import can have a payment text after the tombstone that covers it.
@@ -418,6 +438,7 @@ impl CustomerRecords {
             if record.is_erased() && id.payment_id_low_bits.is_none() {
                 self.erase_payment_texts(id.customer_id, record.version);
             }
+            self.remove_description(id)?;
             self.insert(id, record);
         }
         let state = Arc::make_mut(&mut self.0);
@@ -425,7 +446,7 @@ impl CustomerRecords {
         if let Some(receipt) = &command.receipt {
             state.recent_requests.record(receipt, now_ns);
         }
-        true
+        Ok(true)
     }
 
     /// Removes the texts that a customer's tombstone of this version covers. A later one, which was stored while the erasure was
@@ -454,9 +475,14 @@ impl CustomerRecords {
     }
 
     fn insert(&mut self, id: CustomerRecordId, record: EncryptedCustomerRecord) {
+        let is_paged = PaymentTexts::accepts(id, &record);
+        if !(is_paged && record.is_description()) {
+            Arc::make_mut(&mut self.0).add_payer(id);
+        } else if self.get(id).is_some() {
+            self.remove(id);
+        }
         let state = Arc::make_mut(&mut self.0);
-        state.add_payer(id);
-        if PaymentTexts::accepts(id, &record) {
+        if is_paged {
             state.remove_resident_record(id);
             state.paged_texts.insert(id, &record);
         } else {
@@ -504,7 +530,12 @@ impl CustomerRecords {
         Arc::make_mut(&mut self.0).paged_texts.attach_checkpoint(checkpoint);
     }
 
-    /// Returns as much as [`Self::page_changes_since`] needs of a previous state. It holds no text page and no checkpoint.
+    /// Returns whether the resident records are certainly those of another clone.
+    pub(crate) fn shares_resident_records(&self, other: &Self) -> bool {
+        self.0.records_by_slot.is_shared_with(&other.0.records_by_slot)
+    }
+
+    /// Returns the resident records alone. Holding them keeps no checkpoint, and does not make new texts copy anything.
     pub(crate) fn without_paged_texts(&self) -> Self {
         let records_by_slot = self.0.records_by_slot.clone();
         Self(Arc::new(CustomerRecordsState { records_by_slot, ..CustomerRecordsState::default() }))

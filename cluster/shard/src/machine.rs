@@ -299,6 +299,11 @@ impl ShardMachine {
         self.proposer_hints.set_exceeds_lending_quota(self.shard_ledger.exceeded_quotas().next().is_some());
         self.proposer_hints.set_may_have_security_messages(self.shard().book().may_have_security_messages());
         self.proposer_hints.set_has_claims(!self.shard_ledger.claims().is_empty());
+        if let Some(details) =
+            self.shard_ledger.changed_customer_details(&self.proposer_hints.customer_details())
+        {
+            self.proposer_hints.set_customer_details(details);
+        }
         self.cross_shard_tracker.publish_table_state(&self.shard_ledger.cross_shard_transfers());
         let ownership = self.shard_ledger.slot_ownership();
         self.cross_shard_tracker

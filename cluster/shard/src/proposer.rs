@@ -248,6 +248,11 @@ impl Proposer {
         self.state_machine_hints.has_payment_texts()
     }
 
+    /// Returns the customers' details as of this replica's last entry, without the payment texts.
+    pub fn customer_details(&self) -> Arc<crate::books::CustomerRecordsView> {
+        self.state_machine_hints.customer_details()
+    }
+
     /// Permanently rejects every command except clock pulses, including those that were admitted earlier and are not in an
     /// entry batch yet.
     pub fn fence(&self, error: &ServeError) {

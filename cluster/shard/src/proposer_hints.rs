@@ -1,12 +1,14 @@
 //! The values that a shard's proposer reads without waiting for the state machine's thread or another task.
 
+use crate::books::CustomerRecordsView;
 use fen_base::error::ServeError;
-use std::sync::OnceLock;
+use parking_lot::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
 
 /// Values that the state machine publishes after each entry. A stale value only delays an expiry.
 /// The router publishes the site's fence, which is never stale.
-#[derive(Debug, Default)]
+#[derive(Default)]
 pub struct ProposerHints {
     next_reservation_expiry: AtomicU64,
     exceeds_lending_quota: AtomicBool,
@@ -14,6 +16,7 @@ pub struct ProposerHints {
     has_claims: AtomicBool,
     /// Published with each checkpoint instead of each entry.
     has_payment_texts: AtomicBool,
+    customer_details: Mutex<Arc<CustomerRecordsView>>,
     fence_error: OnceLock<ServeError>,
 }
 
@@ -53,6 +56,14 @@ impl ProposerHints {
 
     pub(super) fn has_claims(&self) -> bool {
         self.has_claims.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn set_customer_details(&self, details: CustomerRecordsView) {
+        *self.customer_details.lock() = Arc::new(details);
+    }
+
+    pub(super) fn customer_details(&self) -> Arc<CustomerRecordsView> {
+        self.customer_details.lock().clone()
     }
 
     pub(super) fn set_fence_error(&self, error: &ServeError) {

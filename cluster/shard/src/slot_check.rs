@@ -24,8 +24,6 @@ use crate::setting_requests::IdentifiedSetting;
 use bytes::Bytes;
 use fen_api::records::RECORD_BYTES;
 use fen_base::entry_batch::PackedCommand;
-use fen_book::Transfer;
-use zerocopy::FromBytes as _;
 
 /// The size of the kind and the slot count.
 pub(super) const TRAILER_BYTES: usize = 6;
@@ -68,11 +66,7 @@ pub(crate) fn attach_descriptions(command: PackedCommand, encoded: &[u8]) -> Pac
     let (kind::CREATE_TRANSFERS | kind::RESERVE_ON_SOURCE, records) = unwrap_command(&command) else {
         return command;
     };
-    let (all, mut own) = (SealedDescription::decode_all(encoded).unwrap_or_default(), Vec::new());
-    let transfers = records.chunks(RECORD_BYTES).filter_map(|record| Transfer::read_from_bytes(record).ok());
-    for description in transfers.filter_map(|transfer| all.get(&transfer.id)) {
-        description.encode(&mut own);
-    }
+    let own = SealedDescription::select(encoded, records);
     if own.is_empty() {
         return command;
     }

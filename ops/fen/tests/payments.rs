@@ -387,3 +387,34 @@ fn concurrent_first_descriptions_are_all_stored() {
         assert_eq!(lookup(&mut reader, id)["description"], format!("Invoice {id}"));
     }
 }
+
+/// Concurrent requests share a command, in which a description finds its transfer by id.
+#[test]
+fn payment_keeps_its_own_description_when_others_race_for_its_id() {
+    let (_nodes, endpoints) = start_cluster();
+    let open = || Session::start(&["--endpoint", &endpoints]);
+    let events: Vec<_> = (1..=2).map(|id| json!({"id": id, "ledger": 156, "code": 1})).collect();
+    let mut reader = open();
+    assert_eq!(status(&mut reader, &json!({"op": "create_accounts", "events": events})), "created");
+    // Three sessions with different amounts send each id.
+    let pay = |number: u64, mut session: Session| {
+        for id in (1 + number % 4..=120).step_by(4) {
+            let (legs, text) = ([leg(1, 2, 1 + number)], format!("{id} for {}", 1 + number));
+            let payment =
+                json!({"op": "create_payment", "id": id, "ledger": 156, "legs": legs, "description": text});
+            status(&mut session, &payment);
+        }
+    };
+    std::thread::scope(|scope| {
+        for (number, session) in (0..12).map(|number| (number, open())) {
+            scope.spawn(move || pay(number, session));
+        }
+    });
+    for id in 1..=120 {
+        let payment = lookup(&mut reader, id);
+        assert_eq!(
+            payment["description"],
+            format!("{id} for {}", payment["legs"][0]["amount"].as_str().unwrap())
+        );
+    }
+}

@@ -79,11 +79,12 @@ impl Client {
     /// Submits transfers, in one request with those of concurrent calls if merging cannot change the results.
     async fn submit_with_merging(&self, transfers: &[Transfer]) -> Result<SubmissionResults, ClientError> {
         let started = Instant::now();
-        let (in_flight, was_sent) = match batching::merge_with_concurrent_calls(self, transfers).await {
-            CallMergeOutcome::Merged(submitted) => return Ok(submitted),
-            CallMergeOutcome::SoleCall(in_flight) => (Some(in_flight), false),
-            CallMergeOutcome::Unmerged { was_sent } => (None, was_sent),
-        };
+        let (in_flight, was_sent) =
+            match batching::merge_with_concurrent_calls(self, transfers, Vec::new()).await {
+                CallMergeOutcome::Merged(submitted) => return Ok(submitted),
+                CallMergeOutcome::SoleCall(in_flight) => (Some(in_flight), false),
+                CallMergeOutcome::Unmerged { was_sent } => (None, was_sent),
+            };
         let packed = records::pack_transfers(transfers);
         // Box the retry loop's future, which is large and would otherwise be embedded in every caller's future.
         let submitted = Box::pin(self.submit_with_remaining_timeout(
@@ -284,7 +285,7 @@ impl BatchSender for Client {
         &self.shared.batcher
     }
 
-    async fn send_merged(&self, transfers: &[Transfer]) -> MergedBatchSendOutcome {
+    async fn send_merged(&self, transfers: &[Transfer], _attachments: Vec<u8>) -> MergedBatchSendOutcome {
         let (index, connection) = self.preferred_node();
         // A client without a token or certificate causes no approval requests, so it can send merged batches to a node
         // of any release.

@@ -5,7 +5,8 @@
 //! failure of a merged command, each request sends its own events.
 //!
 //! **Invariant.** Requests are authorised before they are merged, and only those with the same identity in the
-//! log share a command. The shard therefore checks and records each transfer as if it had been sent alone.
+//! log share a command. The shard therefore checks and records each transfer as if it had been sent alone. A
+//! description finds its transfer by id, so a command with descriptions has no id twice.
 
 use crate::access::may_merge_calls;
 use bytes::BytesMut;
@@ -22,8 +23,9 @@ use fen_node::router::{RoutedResponse, ShardRouter};
 use fen_raft::GroupId;
 use fen_shard::caller::{Caller, LoggedIdentity};
 use fen_shard::cross_shard_transfer::steps::copy_unaligned_records;
+use fen_shard::customer_records::SealedDescription;
 use fen_shard::kind;
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -32,6 +34,8 @@ use tokio::time::Instant;
 /// The maximum number of transfers in a request that is merged. Merging larger requests saves little, and
 /// lowers the goodput under overload.
 const REQUEST_TRANSFERS_MAX: usize = 64;
+/// The maximum size of a merged command's descriptions, which leaves room for its transfers in a log entry.
+const DESCRIPTION_BYTES_MAX: usize = 256 << 10;
 /// The timeout of a merged command. Its requests then continue alone, until their own deadlines.
 const MERGED_COMMAND_TIMEOUT: Duration = Duration::from_secs(2);
 /// The limits on a queue's unfinished requests and on their transfers. Beyond either limit, further requests
@@ -74,9 +78,9 @@ impl TransferMerger {
             && let queue = self.queue(router, (group, identity))
             && queue.has_capacity_for(transfers.len())
         {
-            let dispatch =
-                tokio::time::timeout_at(deadline, batching::merge_with_concurrent_calls(&queue, &transfers))
-                    .await;
+            let descriptions = SealedDescription::select(&Caller::current_descriptions(), &command.body);
+            let merging = batching::merge_with_concurrent_calls(&queue, &transfers, descriptions);
+            let dispatch = tokio::time::timeout_at(deadline, merging).await;
             let timeout = |_| ServeError::timed_out().attribute_to_shard(group);
             let dispatch = dispatch.map_err(timeout)?;
             if dispatch.is_retry() {
@@ -128,10 +132,7 @@ fn mergeable_transfers(
         return None;
     }
     let caller = Caller::current();
-    // A merged command is sent on behalf of no request, so it would lack the descriptions.
-    if caller.as_ref().is_some_and(|caller| !may_merge_calls(&router.directory(), caller))
-        || !Caller::current_descriptions().is_empty()
-    {
+    if caller.as_ref().is_some_and(|caller| !may_merge_calls(&router.directory(), caller)) {
         return None;
     }
     Some((copy_unaligned_records(&command.body)?, caller.and_then(|caller| caller.logged_identity())))
@@ -168,9 +169,16 @@ impl BatchSender for MergeQueue {
         &self.0.batcher
     }
 
-    async fn send_merged(&self, transfers: &[Transfer]) -> MergedBatchSendOutcome {
+    async fn send_merged(&self, transfers: &[Transfer], descriptions: Vec<u8>) -> MergedBatchSendOutcome {
+        let mut ids = HashSet::new();
+        if descriptions.len() > DESCRIPTION_BYTES_MAX
+            || !(descriptions.is_empty() || transfers.iter().all(|transfer| ids.insert(transfer.id)))
+        {
+            return MergedBatchSendOutcome::NotSent;
+        }
         let MergeQueueState { router, shard_and_caller: (group, identity), last_leader_id, .. } = &*self.0;
         let caller = Arc::new(identity.clone().map_or_else(Caller::cluster_internal, Caller::from_peer));
+        caller.set_descriptions(descriptions.into());
         let command =
             PackedCommand { kind: kind::CREATE_TRANSFERS, body: records::pack_transfers(transfers) };
         let request = PeerRequest::SubmitCommand(command);

@@ -55,8 +55,8 @@ impl NodeContext {
         group: GroupId,
         ids: &BTreeSet<CustomerRecordId>,
     ) -> Result<Vec<StoredKey>, ServeError> {
-        let records = self.read_local_replica_records(group).await?.records;
-        self.local_keys(ids.iter().filter_map(|id| KeyRef::needed_by(&records, *id)).collect()).await
+        let view = self.local_customer_details(group)?;
+        self.local_keys(ids.iter().filter_map(|id| KeyRef::needed_by(&view.records, *id)).collect()).await
     }
 
     /// Returns the keys of customers, and creates those of the customers who have no record. A key that is lost is omitted.

@@ -74,7 +74,7 @@ impl NodeContext {
             return Err(ServeError::Busy);
         }
         let records = records_after(&self.read_records_as_leader(group).await?, after);
-        let live = records.iter().filter(|(_, record)| record.has_own_key());
+        let live = records.iter().filter(|(_, record)| !record.is_erased());
         let mut missing: BTreeSet<KeyRef> =
             live.map(|(id, record)| KeyRef::for_record(*id, *record)).collect();
         let mut rows = self.obtain_keys(group, missing.clone()).await?;

@@ -18,17 +18,23 @@ use fen_book::home::Slot;
 use fen_customers::SealedEntry;
 use fen_net::NodeId;
 use fen_raft::GroupId;
-use fen_shard::customer_records::{CustomerRecordId, CustomerRecords, slot_of_customer};
+use fen_shard::books::CustomerRecordsView;
+use fen_shard::customer_records::{
+    CustomerRecordId, CustomerRecords, EncryptedCustomerRecord, slot_of_customer,
+};
 use futures_util::future::{BoxFuture, join_all};
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt as _, StreamExt as _};
 use serde::de::DeserializeOwned;
 use std::collections::{BTreeMap, BTreeSet};
+use std::io;
 use std::sync::Arc;
 use tokio::sync::Semaphore;
 
 /// The maximum number of keys in one message.
 pub(super) const KEYS_PER_MESSAGE_MAX: usize = 1_000;
+/// The number of keys up to which reading them from the page cache costs less than a change of threads.
+const INLINE_KEYS_MAX: usize = 16;
 
 /// Returns whether a shard serves a slot, or will once the split that creates it completes.
 ///
@@ -111,7 +117,14 @@ impl NodeContext {
         if wanted.is_empty() {
             return Ok(Vec::new());
         }
-        self.customer_record_state.run_with_key_ring(move |ring| ring.read_keys(&wanted)).await
+        let state = &self.customer_record_state;
+        if wanted.len() <= INLINE_KEYS_MAX
+            && let Some(keys) =
+                state.key_ring.try_lock().and_then(|ring| ring.as_ref()?.read_cached_keys(&wanted))
+        {
+            return Ok(keys);
+        }
+        state.run_with_key_ring(move |ring| ring.read_keys(&wanted)).await
     }
 
     async fn count_missing_keys(&self, group: GroupId) -> Result<usize, ServeError> {
@@ -291,21 +304,66 @@ impl NodeContext {
         records: &CustomerRecords,
         ids: &[CustomerRecordId],
     ) -> Result<BTreeMap<CustomerRecordId, SealedEntry>, ServeError> {
-        let wanted: BTreeSet<KeyRef> = ids.iter().filter_map(|id| KeyRef::needed_by(records, *id)).collect();
-        if wanted.is_empty() {
-            return Ok(BTreeMap::new());
-        }
-        let keys = self.obtain_keys(group, wanted).await?;
-        let keys: BTreeMap<KeyRef, StoredKey> = keys.into_iter().map(|key| (key.key_ref(), key)).collect();
-        let (reader, ids) = (records.clone(), ids.to_vec());
-        let stored = run_blocking(move || reader.read_live_records(&ids)).await;
+        let ids: Vec<_> = ids.iter().copied().filter(|id| records.live_record(*id).is_some()).collect();
+        let is_resident = ids.iter().all(|id| id.payment_id_low_bits.is_none());
+        let read = move |records: &CustomerRecords| records.read_live_records(&ids);
+        self.read_entries(group, records, is_resident, read).await
+    }
+
+    /// Like [`Self::encrypted_entries_with_keys`], for the latest texts of payments whose payers the shard serves.
+    pub(super) async fn payment_texts_with_keys(
+        &self,
+        group: GroupId,
+        view: &CustomerRecordsView,
+        payments: &[u64],
+    ) -> Result<BTreeMap<CustomerRecordId, SealedEntry>, ServeError> {
+        let payments: BTreeSet<u64> =
+            payments.iter().copied().filter(|payment| view.records.may_have_text(*payment)).collect();
+        let (is_resident, served) = (payments.is_empty(), view.clone());
+        let read = move |records: &CustomerRecords| {
+            let mut texts = records.read_payment_texts(&payments)?;
+            texts.retain(|id, _| served.serves_slot(id.slot()));
+            Ok(texts)
+        };
+        self.read_entries(group, &view.records, is_resident, read).await
+    }
+
+    /// Runs `read`, on a blocking thread unless all that it returns is in memory, and adds the keys.
+    async fn read_entries(
+        &self,
+        group: GroupId,
+        records: &CustomerRecords,
+        is_resident: bool,
+        read: impl FnOnce(&CustomerRecords) -> io::Result<BTreeMap<CustomerRecordId, EncryptedCustomerRecord>>
+        + Send
+        + 'static,
+    ) -> Result<BTreeMap<CustomerRecordId, SealedEntry>, ServeError> {
+        let stored = if is_resident {
+            read(records).map_err(ServeError::storage_failure)
+        } else {
+            let records = records.clone();
+            run_blocking(move || read(&records)).await
+        };
         if stored.is_err()
             && let Some(proposer) = self.shard_router.proposer(group)
         {
             proposer.page_scrub_signal().notify_one();
         }
-        let entries = stored?.into_iter().filter_map(|(id, record)| {
-            let key = keys.get(&KeyRef::needed_by(records, id)?)?.key;
+        let key_ref = |id: CustomerRecordId, record: &EncryptedCustomerRecord| {
+            let holder = if record.is_description() {
+                CustomerRecordId::for_customer_details(id.customer_id)
+            } else {
+                id
+            };
+            KeyRef::needed_by(records, holder)
+        };
+        let stored = stored?;
+        let keys = self
+            .obtain_keys(group, stored.iter().filter_map(|(id, record)| key_ref(*id, record)).collect())
+            .await?;
+        let keys: BTreeMap<KeyRef, StoredKey> = keys.into_iter().map(|key| (key.key_ref(), key)).collect();
+        let entries = stored.into_iter().filter_map(|(id, record)| {
+            let key = keys.get(&key_ref(id, &record)?)?.key;
             Some((
                 id,
                 SealedEntry::from_parts(
@@ -418,7 +476,7 @@ mod tests {
         let mut records = CustomerRecords::default();
         let command =
             CustomerRecordsCommand { receipt: None, completes_migration: true, writes: writes.into() };
-        assert!(records.apply(command, 0));
+        assert!(records.apply(command, 0).unwrap());
 
         let dir = tempfile::tempdir().unwrap();
         let mut ring = KeyRing::load(dir.path()).unwrap();

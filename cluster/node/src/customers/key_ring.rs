@@ -13,12 +13,13 @@ use bytes::Buf as _;
 use fen_book::home::Slot;
 use fen_customers::{EntryEncryptionKey, EntryKind};
 use fen_shard::customer_records::{CompactMap, CustomerRecordId, CustomerRecords, RecordHeader};
+use rustix::io::{ReadWriteFlags, preadv2};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{DirBuilder, File, OpenOptions};
 use std::hash::BuildHasher as _;
-use std::io::{self, BufReader, Read as _};
+use std::io::{self, BufReader, IoSliceMut, Read as _};
 use std::os::unix::fs::{DirBuilderExt as _, FileExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
 
@@ -40,11 +41,9 @@ impl KeyRef {
         Self { record: id, key_id: record.key_id }
     }
 
-    /// Returns the key that decrypts a live record: its own, or else its customer's.
+    /// Returns the key that decrypts a live record.
     pub(super) fn needed_by(records: &CustomerRecords, id: CustomerRecordId) -> Option<Self> {
-        let is_own = records.live_record(id)?.has_own_key();
-        let holder = if is_own { id } else { CustomerRecordId::for_customer_details(id.customer_id) };
-        Some(Self::for_record(holder, records.live_record(holder)?))
+        Some(Self::for_record(id, records.live_record(id)?))
     }
 
     /// Returns the hash under which the key is indexed. It is never stored.
@@ -56,7 +55,7 @@ impl KeyRef {
 
 /// Returns the keys that the live records of a slot need.
 fn needed_keys(records: &CustomerRecords, slot: Slot) -> impl Iterator<Item = KeyRef> {
-    let live = records.records_in_slot(slot).filter(|(_, record)| record.has_own_key());
+    let live = records.records_in_slot(slot).filter(|(_, record)| !record.is_erased());
     live.map(|(id, record)| KeyRef::for_record(id, record))
 }
 
@@ -149,6 +148,8 @@ struct KeyRow {
 #[derive(Default)]
 pub(super) struct KeyRing {
     dir: PathBuf,
+    /// The file, once it exists.
+    reader: Option<File>,
     /// The [hash](KeyRef::index_hash) and the file offset of each key. No index is empty.
     index_by_slot: BTreeMap<Slot, CompactMap<2>>,
     free_file_offsets: Vec<u64>,
@@ -182,6 +183,7 @@ impl KeyRing {
             row.clear();
         }
         ring.clear_rows(unusable)?;
+        ring.reader = Some(file.into_inner());
         Ok(ring)
     }
 
@@ -203,6 +205,7 @@ impl KeyRing {
     fn open(&self) -> io::Result<File> {
         DirBuilder::new().recursive(true).mode(0o700).create(&self.dir)?;
         OpenOptions::new()
+            .read(true)
             .write(true)
             .create(true)
             .truncate(false)
@@ -262,6 +265,21 @@ impl KeyRing {
     /// Reads those of the `wanted` keys that this node has.
     pub(super) fn read_keys(&mut self, wanted: &[KeyRef]) -> io::Result<Vec<StoredKey>> {
         Ok(self.find_rows(wanted)?.into_iter().map(|(_, key)| key).collect())
+    }
+
+    /// Like [`Self::read_keys`], but returns `None` instead of waiting for the disk or repairing a row.
+    pub(super) fn read_cached_keys(&self, wanted: &[KeyRef]) -> Option<Vec<StoredKey>> {
+        let mut keys = Vec::with_capacity(wanted.len());
+        for (reference, row) in
+            wanted.iter().flat_map(|key| self.candidate_rows(*key).map(move |row| (key, row)))
+        {
+            let mut bytes = [0_u8; KEY_ROW_BYTES];
+            let buffers = &mut [IoSliceMut::new(&mut bytes)];
+            preadv2(self.reader.as_ref()?, buffers, row.offset, ReadWriteFlags::NOWAIT).ok()?;
+            let key = StoredKey::decode(&bytes)?;
+            keys.extend((key.key_ref() == *reference).then_some(key));
+        }
+        Some(keys)
     }
 
     /// Returns the slots that have keys.
@@ -343,6 +361,7 @@ impl KeyRing {
             self.add_to_index(offset, reference);
         }
         file.sync_data()?;
+        self.reader = Some(file);
         if is_new {
             for dir in self.dir.ancestors().take(2).filter(|dir| !dir.as_os_str().is_empty()) {
                 File::open(dir)?.sync_all()?;
@@ -411,7 +430,7 @@ mod tests {
             RecordWrite { id: payer, expected_version: 0, record: EncryptedCustomerRecord::tombstone(7) };
         let command =
             CustomerRecordsCommand { receipt: None, completes_migration: true, writes: vec![erasure] };
-        assert!(records.apply(command, 0));
+        assert!(records.apply(command, 0).unwrap());
         let [earlier, later] = [7, 8].map(|version| StoredKey {
             record: CustomerRecordId { customer_id: 1, payment_id_low_bits: Some(version) },
             first_record_version: version,
@@ -442,7 +461,9 @@ mod tests {
         };
         let (mut records, writes) = (CustomerRecords::default(), keys.iter().map(write).collect());
         assert!(
-            records.apply(CustomerRecordsCommand { receipt: None, completes_migration: true, writes }, 0)
+            records
+                .apply(CustomerRecordsCommand { receipt: None, completes_migration: true, writes }, 0)
+                .unwrap()
         );
         records
     }
@@ -494,7 +515,9 @@ mod tests {
             record: EncryptedCustomerRecord::tombstone(2),
         }];
         assert!(
-            records.apply(CustomerRecordsCommand { receipt: None, completes_migration: true, writes }, 0)
+            records
+                .apply(CustomerRecordsCommand { receipt: None, completes_migration: true, writes }, 0)
+                .unwrap()
         );
         assert!(ring.destroy_obsolete_keys(&records, [payer.slot()].into()).unwrap().is_empty());
         assert_eq!(ring.slots().count(), 0);

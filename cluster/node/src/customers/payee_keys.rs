@@ -11,10 +11,11 @@ use super::require_shard_of_slot;
 use crate::NodeContext;
 use data_encoding::BASE64;
 use fen_base::error::ServeError;
-use fen_customers::{CustomerDetails, DetailField, EntryKind, SealedEntry, build_payment_purpose_entry};
+use fen_customers::{CustomerDetails, DetailField, EntryKind, SealedEntry};
 use fen_raft::GroupId;
 use fen_shard::customer_records::{CustomerRecordId, slot_of_customer};
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use tokio::time::Instant;
 
 /// Precedes the payee's number and the inner ciphertext in a shard's reply. No stored text has this character.
@@ -22,7 +23,7 @@ const SEALED_PREFIX: char = '\u{1}';
 
 /// Returns the record of a description, whose text is ciphertext if it has a payee.
 pub(super) fn description_record(description: &PlainDescription) -> CustomerDetails {
-    let record = build_payment_purpose_entry(description.customer, &description.text);
+    let record = CustomerDetails::default().with(DetailField::OtherName, &description.text);
     match description.sealed_for_payee {
         Some(payee) => record.with(DetailField::IdentityNumber, &payee.to_string()),
         None => record,
@@ -111,9 +112,9 @@ impl NodeContext {
     ) -> Result<Vec<Option<String>>, ServeError> {
         // A payment should not wait for a consensus round, but a read must see every erasure.
         let view = if seals {
-            self.read_local_replica_records(group).await?
+            self.local_customer_details(group)?
         } else {
-            self.read_records_as_leader(group).await?
+            Arc::new(self.read_records_as_leader(group).await?)
         };
         let ids: Vec<_> =
             texts.iter().map(|(payee, _)| CustomerRecordId::for_customer_details(*payee)).collect();

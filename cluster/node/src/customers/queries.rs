@@ -27,6 +27,13 @@ fn serves_expected_slots(view: &CustomerRecordsView, request: &CustomerRequest, 
     served == all_slots().len() || u32::try_from(served) == Ok(expected_slots)
 }
 
+async fn decrypt(
+    mut entries: BTreeMap<CustomerRecordId, SealedEntry>,
+) -> Result<BTreeMap<CustomerRecordId, CustomerDetails>, ServeError> {
+    entries.retain(|_, entry| entry.content().len() > SealedEntry::EMPTY_CONTENT_BYTES);
+    run_blocking(move || entries.into_iter().map(|(id, entry)| Ok((id, entry.open()?))).collect()).await
+}
+
 impl NodeContext {
     pub(super) async fn serve_as_leader(
         self: &Arc<Self>,
@@ -89,19 +96,17 @@ impl NodeContext {
         let records = &view.records;
         match request {
             CustomerRequest::Names(customers) => {
-                let ids = customers
-                    .into_iter()
-                    .map(|customer| Some(CustomerRecordId::for_customer_details(customer)))
-                    .collect();
-                self.read_field(group, records, ids, |details| details.get(DetailField::Name).to_owned())
-                    .await
+                let ids: Vec<_> = customers.into_iter().map(CustomerRecordId::for_customer_details).collect();
+                let details = self.read_records(group, records, &ids).await?;
+                let name = |id| Some(details.get(id)?.get(DetailField::Name).to_owned());
+                Ok(CustomerReply::Names(ids.iter().map(name).collect()))
             }
             CustomerRequest::ReadPaymentPurposes(payments) => {
-                let text = |payment| {
-                    records.payment_text_record_id(payment).filter(|id| view.serves_slot(id.slot()))
-                };
-                let ids = payments.into_iter().map(text).collect();
-                self.read_field(group, records, ids, stored_text).await
+                let texts = decrypt(self.payment_texts_with_keys(group, &view, &payments).await?).await?;
+                let texts: BTreeMap<_, _> =
+                    texts.iter().map(|(id, text)| (id.payment_id_low_bits, text)).collect();
+                let text = |payment| texts.get(&Some(payment)).copied().map(stored_text);
+                Ok(CustomerReply::Names(payments.into_iter().map(text).collect()))
             }
             CustomerRequest::Read(customer) => {
                 let details = self
@@ -133,9 +138,7 @@ impl NodeContext {
         if !serves_expected_slots(&view, &CustomerRequest::ReadPaymentPurposes(Vec::new()), expected_slots) {
             return Err(ServeError::Busy);
         }
-        let ids = payments.into_iter().filter_map(|payment| view.records.payment_text_record_id(payment));
-        let ids: Vec<_> = ids.filter(|id| view.serves_slot(id.slot())).collect();
-        let mut texts = self.read_records(group, &view.records, &ids).await?;
+        let mut texts = decrypt(self.payment_texts_with_keys(group, &view, &payments).await?).await?;
         texts.retain(|_, text| {
             payee_of(text).map_or_else(
                 || details.is_named_in(text.get(DetailField::OtherName)),
@@ -152,22 +155,7 @@ impl NodeContext {
         records: &CustomerRecords,
         ids: &[CustomerRecordId],
     ) -> Result<BTreeMap<CustomerRecordId, CustomerDetails>, ServeError> {
-        let mut entries = self.encrypted_entries_with_keys(group, records, ids).await?;
-        entries.retain(|_, entry| entry.content().len() > SealedEntry::EMPTY_CONTENT_BYTES);
-        run_blocking(move || entries.into_iter().map(|(id, entry)| Ok((id, entry.open()?))).collect()).await
-    }
-
-    async fn read_field(
-        &self,
-        group: GroupId,
-        records: &CustomerRecords,
-        ids: Vec<Option<CustomerRecordId>>,
-        field: fn(&CustomerDetails) -> String,
-    ) -> Result<CustomerReply, ServeError> {
-        let existing: Vec<CustomerRecordId> = ids.iter().flatten().copied().collect();
-        let details = self.read_records(group, records, &existing).await?;
-        let texts = ids.into_iter().map(|id| details.get(&id?).map(field));
-        Ok(CustomerReply::Names(texts.collect()))
+        decrypt(self.encrypted_entries_with_keys(group, records, ids).await?).await
     }
 
     async fn export_slots(

@@ -12,7 +12,7 @@ use std::io;
 use zerocopy::FromBytes as _;
 
 /// A shard's customer records at one log position.
-#[derive(Clone)]
+#[derive(Clone, Default)]
 pub struct CustomerRecordsView {
     /// The shard's customer records.
     pub records: CustomerRecords,
@@ -40,10 +40,29 @@ impl ShardLedger {
 
     /// Returns the customer records as they are now.
     pub fn customer_records_view(&self) -> CustomerRecordsView {
-        let served_slots = self.slot_ownership.as_ref().map(|ownership| {
-            Box::new(if ownership.shard == self.shard_number { ownership.served_slots } else { Slots::NONE })
-        });
-        CustomerRecordsView { records: self.customer_records.clone(), served_slots }
+        CustomerRecordsView {
+            records: self.customer_records.clone(),
+            served_slots: self.served_slots().map(Box::new),
+        }
+    }
+
+    /// Returns the resident records, unless they and the shard's slots are those of `known`.
+    pub(crate) fn changed_customer_details(
+        &self,
+        known: &CustomerRecordsView,
+    ) -> Option<CustomerRecordsView> {
+        let served_slots = self.served_slots();
+        let is_known = self.customer_records.shares_resident_records(&known.records)
+            && served_slots.as_ref() == known.served_slots.as_deref();
+        (!is_known).then(|| CustomerRecordsView {
+            records: self.customer_records.without_paged_texts(),
+            served_slots: served_slots.map(Box::new),
+        })
+    }
+
+    fn served_slots(&self) -> Option<Slots> {
+        let ownership = self.slot_ownership.as_ref()?;
+        Some(if ownership.shard == self.shard_number { ownership.served_slots } else { Slots::NONE })
     }
 
     /// Returns `Busy` for a command that expected other versions, or whose request already has a result.
@@ -51,19 +70,16 @@ impl ShardLedger {
         &mut self,
         proposed_time_ns: u64,
         command: CustomerRecordsCommand,
-    ) -> CommandOutcome {
+    ) -> io::Result<CommandOutcome> {
         let owns_all = self.slot_ownership.as_ref().is_none_or(|ownership| {
             ownership.shard == self.shard_number
                 && command.expected_versions().all(|(id, _)| ownership.accepts_writes_in_slot(id.slot()))
         });
         if !owns_all || !self.storage.book().behaviour().logs_customer_records() {
-            return Err(ServeError::Busy);
+            return Ok(Err(ServeError::Busy));
         }
-        if self.customer_records.apply(command, proposed_time_ns) {
-            Ok(Bytes::new())
-        } else {
-            Err(ServeError::Busy)
-        }
+        let is_applied = self.customer_records.apply(command, proposed_time_ns)?;
+        Ok(if is_applied { Ok(Bytes::new()) } else { Err(ServeError::Busy) })
     }
 
     /// Applies transfers, and stores the descriptions of those that are created or reserved for another shard's decision.
@@ -82,7 +98,7 @@ impl ShardLedger {
                 && let Ok(transfer) = Transfer::read_from_bytes(record)
                 && let Some(description) = command.descriptions.get(&transfer.id)
             {
-                self.customer_records.store_description(description, proposed_time_ns);
+                self.customer_records.store_description(description, proposed_time_ns)?;
             }
         }
         Ok(outcome)

@@ -109,7 +109,7 @@ impl ShardLedger {
             results.push((result, EventDisposition::Final));
         }
         for (payer, transfer_id) in rejected {
-            self.customer_records.discard_description(payer, transfer_id);
+            self.customer_records.discard_description(payer, transfer_id)?;
         }
         self.settle_reservations(proposal, settles)?;
         self.settle_single_record_payments(proposal, &decisions, &mut results)?;

@@ -77,6 +77,14 @@ impl EncryptedCustomerRecord {
         out.put_slice(&self.ciphertext);
     }
 
+    /// Advances past a record.
+    pub(super) fn skip(bytes: &mut &[u8]) -> Option<()> {
+        let mut rest = bytes.get(4 * size_of::<u64>()..)?;
+        let length = usize::try_from(rest.try_get_u64_le().ok()?).ok()?;
+        *bytes = rest.get(length..)?;
+        Some(())
+    }
+
     pub(super) fn decode(bytes: &mut &[u8]) -> Option<Self> {
         let mut number = || bytes.try_get_u64_le().ok();
         let (version, key_first_used_version, last_erasure_version, key_id) =
@@ -144,7 +152,8 @@ impl CustomerRecords {
         let (mut out, texts) = (self.encode_resident_records(), &self.0.paged_texts);
         let ids: Vec<CustomerRecordId> =
             texts.slots().flat_map(|slot| texts.headers_in_slot(slot)).map(|(id, _)| id).collect();
-        for (id, record) in texts.read(&ids).expect("the texts are readable") {
+        let read = [texts.read(&ids), texts.read_all_descriptions()];
+        for (id, record) in read.into_iter().flat_map(|read| read.expect("the texts are readable")) {
             id.encode(&mut out);
             record.encode(&mut out);
         }

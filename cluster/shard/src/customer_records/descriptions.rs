@@ -4,18 +4,24 @@
 //! description   transfer id 16, customer 8, key id 8, length 4, ciphertext
 //! command       the wrapped body, descriptions, their length 4, the wrapped kind 2
 //! ```
-//! A description is encrypted under its customer's key, so storing it needs no new key and no further log entry. It is
-//! readable for as long as it exists, because the erasure that destroys that key also removes the customer's texts.
+//! A description is encrypted under its customer's key, so storing it needs no new key and no further log entry. Erasing
+//! the customer destroys that key, and leaves the ciphertext. A description is not among the records that a command can
+//! expect: a write with its id, or a tombstone, removes it.
 
+use super::payment_texts::CIPHERTEXT_BYTES_MAX;
 use super::{CustomerRecordId, CustomerRecords, EncryptedCustomerRecord};
 use bytes::{Buf as _, BufMut as _, Bytes};
 use fen_api::payment_purpose_key;
-use fen_book::{AccountId, TransferId};
+use fen_api::records::RECORD_BYTES;
+use fen_book::{AccountId, Transfer, TransferId};
 use fen_ledger::lookup::customer_of;
 use std::collections::BTreeMap;
+use std::io;
+use std::sync::Arc;
+use zerocopy::FromBytes as _;
 
 /// The `key_id` of a text that has no key of its own.
-pub(super) const CUSTOMERS_KEY_ID: u64 = 0;
+const CUSTOMERS_KEY_ID: u64 = 0;
 
 /// The encrypted description of a transfer.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -40,13 +46,27 @@ impl<'a> SealedDescription<'a> {
         out.put_slice(self.ciphertext);
     }
 
+    /// Returns those of some encoded descriptions that belong to these packed transfers.
+    pub fn select(encoded: &[u8], transfers: &[u8]) -> Vec<u8> {
+        let (mut all, mut selected) =
+            (SealedDescription::decode_all(encoded).unwrap_or_default(), Vec::new());
+        let transfers =
+            transfers.chunks(RECORD_BYTES).filter_map(|record| Transfer::read_from_bytes(record).ok());
+        for description in transfers.filter_map(|transfer| all.remove(&transfer.id)) {
+            description.encode(&mut selected);
+        }
+        selected
+    }
+
     /// Decodes consecutive descriptions, or returns `None` if one is malformed.
     pub(crate) fn decode_all(mut bytes: &'a [u8]) -> Option<BTreeMap<TransferId, Self>> {
         let mut all = BTreeMap::new();
         while !bytes.is_empty() {
             let transfer_id = TransferId::new(bytes.try_get_u128_le().ok()?);
             let (customer_id, key_id) = (bytes.try_get_u64_le().ok()?, bytes.try_get_u64_le().ok()?);
-            let length = usize::try_from(bytes.try_get_u32_le().ok()?).ok().filter(|length| *length > 0)?;
+            let length = usize::try_from(bytes.try_get_u32_le().ok()?)
+                .ok()
+                .filter(|length| (1..=CIPHERTEXT_BYTES_MAX).contains(length))?;
             let (ciphertext, rest) = bytes.split_at_checked(length)?;
             bytes = rest;
             all.insert(transfer_id, Self { transfer_id, customer_id, key_id, ciphertext });
@@ -84,7 +104,24 @@ fn text_id(customer_id: u64, transfer_id: TransferId) -> CustomerRecordId {
     CustomerRecordId { customer_id, payment_id_low_bits: Some(payment_purpose_key(transfer_id.get())) }
 }
 
+impl EncryptedCustomerRecord {
+    /// Returns whether a payment's text is under its customer's key.
+    pub fn is_description(&self) -> bool {
+        self.key_id == CUSTOMERS_KEY_ID && !self.is_erased()
+    }
+}
+
 impl CustomerRecords {
+    /// Returns whether a description's customer has not been erased since it was stored.
+    pub(super) fn is_description_live(
+        &self,
+        id: CustomerRecordId,
+        description: &EncryptedCustomerRecord,
+    ) -> bool {
+        let details = self.live_record(CustomerRecordId::for_customer_details(id.customer_id));
+        details.is_some_and(|details| details.key_first_used_version <= description.key_first_used_version)
+    }
+
     /// Returns whether a description's customer was erased after it was encrypted.
     pub(crate) fn is_key_outdated(&self, description: &SealedDescription<'_>) -> bool {
         let details = self.get(CustomerRecordId::for_customer_details(description.customer_id));
@@ -93,27 +130,42 @@ impl CustomerRecords {
 
     /// Stores the description of a transfer that was created at this time. Its key must not be outdated. Does nothing if
     /// the customer is on another shard, as the bank can be in a linked chain.
-    pub(crate) fn store_description(&mut self, description: &SealedDescription<'_>, now_ns: u64) {
+    pub(crate) fn store_description(
+        &mut self,
+        description: &SealedDescription<'_>,
+        now_ns: u64,
+    ) -> io::Result<()> {
         let id = text_id(description.customer_id, description.transfer_id);
-        let Some(details) = self.get(CustomerRecordId::for_customer_details(id.customer_id)) else { return };
+        let Some(details) = self.get(CustomerRecordId::for_customer_details(id.customer_id)) else {
+            return Ok(());
+        };
         let latest = self.record_version(id).max(details.version);
-        let version = super::record_version_at(now_ns).max(latest.saturating_add(1));
         let record = EncryptedCustomerRecord {
-            version,
-            key_first_used_version: version,
+            version: super::record_version_at(now_ns).max(latest.saturating_add(1)),
+            key_first_used_version: details.key_first_used_version,
             last_erasure_version: 0,
             key_id: CUSTOMERS_KEY_ID,
             ciphertext: Bytes::copy_from_slice(description.ciphertext),
         };
+        self.remove_description(id)?;
         self.insert(id, record);
+        Ok(())
     }
 
     /// Removes the description of a transfer that the payee's shard has rejected.
-    pub(crate) fn discard_description(&mut self, payer: AccountId, transfer_id: TransferId) {
-        if let Some(id) = customer_of(payer).map(|payer| text_id(payer, transfer_id))
-            && self.live_record(id).is_some_and(|text| !text.has_own_key())
-        {
-            self.remove(id);
+    pub(crate) fn discard_description(
+        &mut self,
+        payer: AccountId,
+        transfer_id: TransferId,
+    ) -> io::Result<()> {
+        customer_of(payer).map_or(Ok(()), |payer| self.remove_description(text_id(payer, transfer_id)))
+    }
+
+    /// Removes the description with this id, if there is one. Blocks while it reads that description's page.
+    pub(super) fn remove_description(&mut self, id: CustomerRecordId) -> io::Result<()> {
+        if self.0.paged_texts.description_locations(id).is_empty() {
+            return Ok(());
         }
+        Arc::make_mut(&mut self.0).paged_texts.remove_description(id)
     }
 }

@@ -1,19 +1,22 @@
-//! Payment texts whose ciphertext is in the pages of the checkpoint. Memory holds a packed index entry of about 30 bytes for each.
+//! Payment texts whose ciphertext is in the pages of the checkpoint.
 //!
 //! ```text
 //! append to an open page -> freeze -> changed pages are written -> attach the checkpoint -> full pages leave memory
 //! ```
-//! A text is appended to the open page of its *partition*, a range of slots, and stays in that page. The entry has all that
-//! a command, a digest or the key ring needs, so none of them reads a page. The next checkpoint rewrites a page that has
-//! lost a text, or removes it if it has none left.
+//! A text is appended to the open page of its *partition*, a range of slots, and stays in that page. The next checkpoint
+//! rewrites a page that has lost a text, or removes it if it has none left.
+//!
+//! A text with a key of its own has an entry of about 30 bytes in memory, with all that a command or the key ring needs. A
+//! description has only a row in the [`DescriptionIndex`], because there is one for most payments. Removing it reads its page.
 //!
 //! **Invariants.** The last record with a text's id in the page that its entry names is that text. A page that is not in
-//! memory is in the attached checkpoint. A checkpoint holds exactly the texts that were in the index when it was frozen.
+//! memory is in the attached checkpoint. A checkpoint holds exactly the texts that were in the indexes when it was frozen.
 //! Page numbers differ between replicas, and affect neither a result nor the digest.
 //!
 //! **Limits.** Pages are not merged, so a split can leave them half full. A read decodes each page that it needs, without a cache.
 
 use super::compact_map::CompactMap;
+use super::description_index::{DescriptionIndex, Location, have_same_hash};
 use super::slot_map::SlotMap;
 use super::{CustomerRecordId, EncryptedCustomerRecord, PAYMENT_TEXTS_TABLE_ID, RecordHeader};
 use crate::error::CheckpointTableError;
@@ -33,7 +36,7 @@ const PARTITION_SHIFT: u32 = 26;
 /// The capacity of a page after its length prefix.
 const PAGE_PAYLOAD_BYTES_MAX: usize = PAGE_BYTES - size_of::<u64>();
 /// The largest ciphertext that is stored in a page. A larger one stays in memory.
-const CIPHERTEXT_BYTES_MAX: usize = PAGE_BYTES - 1_024;
+pub(super) const CIPHERTEXT_BYTES_MAX: usize = PAGE_BYTES - 1_024;
 
 type RecordsById = BTreeMap<CustomerRecordId, EncryptedCustomerRecord>;
 
@@ -118,10 +121,11 @@ impl TextEntry {
 struct SlotTexts {
     /// The [rows](TextRow) by payer and payment.
     entries: CompactMap<8>,
-    /// The wrapping sum of their [hashes](TextEntry::content_hash).
-    hash_sum: u128,
-    /// The wrapping sum of their key ids. A text under its customer's key adds nothing, so it causes no work on keys.
+    /// The wrapping sum of their key ids.
     key_id_sum: u64,
+    description_count: u64,
+    /// The wrapping sum of the [hashes](TextEntry::content_hash) of the entries and the descriptions.
+    hash_sum: u128,
 }
 
 /// See the module documentation. A clone keeps its checkpoint readable.
@@ -129,6 +133,7 @@ struct SlotTexts {
 pub(super) struct PaymentTexts {
     /// No slot is empty.
     index_by_slot: SlotMap<Arc<SlotTexts>>,
+    descriptions: DescriptionIndex,
     /// The payloads of the pages that are not retired. The last one of each partition is its open page.
     pages_in_memory: BTreeMap<u32, Arc<Vec<u8>>>,
     /// The pages that have gained or lost a text since the last freeze.
@@ -151,19 +156,45 @@ fn pages_of_partition(partition: u32) -> RangeInclusive<u32> {
     first..=first + ((1 << PARTITION_SHIFT) - 1)
 }
 
+fn pages_of_slot(slot: Slot) -> RangeInclusive<u32> {
+    pages_of_partition(u32::from(slot.number() / (SLOTS / PARTITIONS)))
+}
+
+fn location(slot: Slot, page: u32) -> Location {
+    Location { slot, page_in_partition: page - pages_of_slot(slot).start() }
+}
+
+fn page_at(location: Location) -> u32 {
+    pages_of_slot(location.slot).start() + location.page_in_partition
+}
+
 fn page_payload(page: &[u8]) -> Option<&[u8]> {
     let (length, rest) = page.split_first_chunk::<8>()?;
     rest.get(..usize::try_from(u64::from_le_bytes(*length)).ok()?)
 }
 
-/// Decodes the payload of a page. A later record replaces an earlier one with the same id.
-fn decode_payload(mut payload: &[u8]) -> Option<RecordsById> {
+/// Decodes the wanted records in the payload of a page. A later record replaces an earlier one with the same id.
+fn decode_payload(mut payload: &[u8], is_wanted: impl Fn(CustomerRecordId) -> bool) -> Option<RecordsById> {
     let mut records = RecordsById::new();
     while !payload.is_empty() {
         let id = CustomerRecordId::decode(&mut payload)?;
-        records.insert(id, EncryptedCustomerRecord::decode(&mut payload)?);
+        if is_wanted(id) {
+            records.insert(id, EncryptedCustomerRecord::decode(&mut payload)?);
+        } else {
+            EncryptedCustomerRecord::skip(&mut payload)?;
+        }
     }
     Some(records)
+}
+
+fn encode_payload(records: &RecordsById) -> Vec<u8> {
+    let mut payload = Vec::new();
+    for (id, record) in records {
+        id.encode(&mut payload);
+        record.encode(&mut payload);
+    }
+    assert!(payload.len() <= PAGE_PAYLOAD_BYTES_MAX, "a rewritten page does not grow");
+    payload
 }
 
 fn malformed_page_error() -> io::Error {
@@ -215,12 +246,12 @@ impl PaymentTexts {
         texts.into_iter().flat_map(move |texts| texts.entries.rows_with_prefix(payer)).map(id_and_header)
     }
 
-    /// Adds or replaces a text that is [accepted](Self::accepts).
+    /// Adds a text that is [accepted](Self::accepts). It replaces one with the same id if both have keys of their own.
     pub(super) fn insert(&mut self, id: CustomerRecordId, record: &EncryptedCustomerRecord) {
         let mut bytes = Vec::new();
         id.encode(&mut bytes);
         record.encode(&mut bytes);
-        let numbers = pages_of_partition(u32::from(id.slot().number() / (SLOTS / PARTITIONS)));
+        let numbers = pages_of_slot(id.slot());
         let page = match self.pages_in_memory.range(numbers.clone()).next_back() {
             Some((open, payload)) if payload.len() + bytes.len() <= PAGE_PAYLOAD_BYTES_MAX => *open,
             Some((full, _)) => *full + 1,
@@ -231,13 +262,18 @@ impl PaymentTexts {
         payload.reserve_exact(bytes.len());
         payload.extend_from_slice(&bytes);
         self.changed_pages.insert(page);
-        self.add_to_index(id, TextEntry::new(record, page));
+        self.add_to_index(id, record, page);
     }
 
-    fn add_to_index(&mut self, id: CustomerRecordId, entry: TextEntry) {
-        let key = key_of(id).expect("only payment texts are accepted");
+    fn add_to_index(&mut self, id: CustomerRecordId, record: &EncryptedCustomerRecord, page: u32) {
+        let (key, entry) =
+            (key_of(id).expect("only payment texts are accepted"), TextEntry::new(record, page));
         let texts = Arc::make_mut(self.index_by_slot.get_or_insert_default(id.slot()));
         texts.hash_sum = texts.hash_sum.wrapping_add(entry.content_hash(key));
+        if record.is_description() {
+            texts.description_count += 1;
+            return self.descriptions.insert(key.1, location(id.slot(), page));
+        }
         texts.key_id_sum = texts.key_id_sum.wrapping_add(entry.key_id);
         if let Some(replaced) = texts.entries.insert(entry.to_row(key)).map(TextEntry::from_row) {
             texts.key_id_sum = texts.key_id_sum.wrapping_sub(replaced.key_id);
@@ -246,16 +282,88 @@ impl PaymentTexts {
         }
     }
 
+    /// Removes a text that has a key of its own.
     pub(super) fn remove(&mut self, id: CustomerRecordId) {
-        let Some(key) = key_of(id) else { return };
-        let Some(texts) = self.index_by_slot.get_mut(id.slot()).map(Arc::make_mut) else { return };
-        let Some(removed) = texts.entries.remove(key).map(TextEntry::from_row) else { return };
-        texts.hash_sum = texts.hash_sum.wrapping_sub(removed.content_hash(key));
-        texts.key_id_sum = texts.key_id_sum.wrapping_sub(removed.key_id);
-        if texts.entries.is_empty() {
+        if let Some((key, entry)) = key_of(id).zip(self.entry(id)) {
+            self.forget(id, entry, |texts| {
+                texts.entries.remove(key);
+                texts.key_id_sum = texts.key_id_sum.wrapping_sub(entry.key_id);
+            });
+        }
+    }
+
+    /// Takes a text out of its slot, with the help of `remove`.
+    fn forget(&mut self, id: CustomerRecordId, entry: TextEntry, remove: impl FnOnce(&mut SlotTexts)) {
+        let key = key_of(id).expect("only payment texts are accepted");
+        let texts = Arc::make_mut(self.index_by_slot.get_or_insert_default(id.slot()));
+        remove(texts);
+        texts.hash_sum = texts.hash_sum.wrapping_sub(entry.content_hash(key));
+        if texts.entries.is_empty() && texts.description_count == 0 {
             self.index_by_slot.remove(id.slot());
         }
-        self.changed_pages.insert(removed.page);
+        self.changed_pages.insert(entry.page);
+    }
+
+    /// Removes a description. Blocks while it reads the page, if there is such a description.
+    pub(super) fn remove_description(&mut self, id: CustomerRecordId) -> io::Result<()> {
+        for location in self.description_locations(id) {
+            let (page, payment) = (page_at(location), id.payment_id_low_bits.unwrap_or_default());
+            let mut records = self.read_page(page, |_| true)?;
+            let Some(removed) = records.remove(&id).filter(EncryptedCustomerRecord::is_description) else {
+                continue;
+            };
+            self.forget(id, TextEntry::new(&removed, page), |texts| texts.description_count -= 1);
+            self.pages_in_memory.insert(page, Arc::new(encode_payload(&records)));
+            let shares_row = |(other, record): (&CustomerRecordId, &EncryptedCustomerRecord)| {
+                other.payment_id_low_bits.is_some_and(|other| have_same_hash(other, payment))
+                    && other.slot() == id.slot()
+                    && record.is_description()
+            };
+            if !records.iter().any(shares_row) {
+                self.descriptions.remove(payment, location);
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the locations that may have the description with this id.
+    pub(super) fn description_locations(&self, id: CustomerRecordId) -> Vec<Location> {
+        let candidates =
+            id.payment_id_low_bits.into_iter().flat_map(|payment| self.descriptions.candidates(payment));
+        candidates.filter(|location| location.slot == id.slot()).collect()
+    }
+
+    pub(super) fn may_have_description(&self, payment: u64) -> bool {
+        self.descriptions.candidates(payment).next().is_some()
+    }
+
+    /// Reads the descriptions of payments, whoever has paid them. Each page is read once.
+    pub(super) fn read_descriptions(&self, payments: &BTreeSet<u64>) -> io::Result<RecordsById> {
+        let locations = payments.iter().flat_map(|payment| self.descriptions.candidates(*payment));
+        self.read_descriptions_at(locations, |payment| payments.contains(&payment))
+    }
+
+    fn read_descriptions_at(
+        &self,
+        locations: impl Iterator<Item = Location>,
+        is_wanted: impl Fn(u64) -> bool,
+    ) -> io::Result<RecordsById> {
+        let mut found = RecordsById::new();
+        for page in locations.map(page_at).collect::<BTreeSet<u32>>() {
+            let records = self.read_page(page, |id| id.payment_id_low_bits.is_some_and(&is_wanted))?;
+            found.extend(records.into_iter().filter(|(id, record)| self.has_description(*id, record)));
+        }
+        Ok(found)
+    }
+
+    #[cfg(any(test, feature = "testing"))]
+    pub(super) fn read_all_descriptions(&self) -> io::Result<RecordsById> {
+        self.read_descriptions_at(self.descriptions.locations(), |_| true)
+    }
+
+    /// Returns whether a record of a page is a description. Those of slots that have left stay until the next checkpoint.
+    fn has_description(&self, id: CustomerRecordId, record: &EncryptedCustomerRecord) -> bool {
+        record.is_description() && self.index_by_slot.get(id.slot()).is_some()
     }
 
     pub(super) fn retain_slots(&mut self, is_served: impl Fn(Slot) -> bool) {
@@ -267,6 +375,8 @@ impl PaymentTexts {
             }
             is_kept
         });
+        changed_pages.extend(self.descriptions.locations().filter(|at| !is_served(at.slot)).map(page_at));
+        self.descriptions.retain_slots(is_served);
     }
 
     /// Appends the hash sum of each slot.
@@ -277,20 +387,22 @@ impl PaymentTexts {
         }
     }
 
-    /// Returns the records in a page, including those that have since been removed or replaced.
-    fn read_page(&self, page: u32) -> io::Result<RecordsById> {
+    /// Returns the wanted records in a page, including those that have since been removed or replaced.
+    fn read_page(&self, page: u32, is_wanted: impl Fn(CustomerRecordId) -> bool) -> io::Result<RecordsById> {
         if let Some(payload) = self.pages_in_memory.get(&page) {
-            return decode_payload(payload).ok_or_else(malformed_page_error);
+            return decode_payload(payload, is_wanted).ok_or_else(malformed_page_error);
         }
         let checkpoint = self.checkpoint.as_ref().ok_or_else(malformed_page_error)?;
         let (id, mut bytes) = (PageId { table: PAYMENT_TEXTS_TABLE_ID, page }, vec![0; PAGE_BYTES]);
         if !checkpoint.read(id, &mut bytes).map_err(io::Error::other)? {
             return Err(malformed_page_error());
         }
-        page_payload(&bytes).and_then(decode_payload).ok_or_else(malformed_page_error)
+        page_payload(&bytes)
+            .and_then(|payload| decode_payload(payload, is_wanted))
+            .ok_or_else(malformed_page_error)
     }
 
-    /// Reads those of `ids` that are here. Each page is read once.
+    /// Reads those of `ids` that have entries. Each page is read once.
     pub(super) fn read(&self, ids: &[CustomerRecordId]) -> io::Result<RecordsById> {
         let mut wanted_by_page = BTreeMap::<u32, BTreeMap<CustomerRecordId, RecordHeader>>::new();
         for id in ids {
@@ -300,7 +412,7 @@ impl PaymentTexts {
         }
         let mut found = RecordsById::new();
         for (page, wanted) in wanted_by_page {
-            let mut records = self.read_page(page)?;
+            let mut records = self.read_page(page, |id| wanted.contains_key(&id))?;
             for (id, header) in wanted {
                 let record = records.remove(&id).filter(|record| record.header() == header);
                 found.insert(id, record.ok_or_else(malformed_page_error)?);
@@ -338,14 +450,11 @@ impl PaymentTexts {
     pub(super) fn encode_changed_pages(&self) -> io::Result<Vec<(PageId, Vec<u8>)>> {
         let mut pages = Vec::new();
         for &page in &self.changed_pages {
-            let mut payload = Vec::new();
-            for (id, record) in self.read_page(page)? {
-                if self.entry(id).is_some_and(|entry| entry.page == page) {
-                    id.encode(&mut payload);
-                    record.encode(&mut payload);
-                }
-            }
-            assert!(payload.len() <= PAGE_PAYLOAD_BYTES_MAX, "a rewritten page does not grow");
+            let mut records = self.read_page(page, |_| true)?;
+            records.retain(|id, record| {
+                self.has_description(*id, record) || self.entry(*id).is_some_and(|entry| entry.page == page)
+            });
+            let payload = encode_payload(&records);
             let id = PageId { table: PAYMENT_TEXTS_TABLE_ID, page };
             pages.extend(split_into_pages(&payload).into_iter().map(|bytes| (id, bytes)));
         }
@@ -363,19 +472,23 @@ impl PaymentTexts {
         self.checkpoint = Some(checkpoint);
     }
 
-    /// Indexes the next page of a checkpoint, and returns the ids of its texts, or `None` if it is malformed.
+    /// Indexes the next page of a checkpoint, and returns the ids of its entries, or `None` if it is malformed.
     pub(super) fn restore_page(&mut self, page: u32, bytes: &[u8]) -> Option<Vec<CustomerRecordId>> {
         let payload = page_payload(bytes)?;
-        let records = decode_payload(payload)?;
+        let mut records = decode_payload(payload, |_| true)?;
         for (id, record) in &records {
-            if !Self::accepts(*id, record) || self.entry(*id).is_some() {
+            if !Self::accepts(*id, record)
+                || !pages_of_slot(id.slot()).contains(&page)
+                || self.entry(*id).is_some()
+            {
                 return None;
             }
-            self.add_to_index(*id, TextEntry::new(record, page));
+            self.add_to_index(*id, record, page);
         }
         // Pages are restored in order, so this one replaces the open page of its partition.
         self.pages_in_memory.retain(|other, _| *other >> PARTITION_SHIFT != page >> PARTITION_SHIFT);
         self.pages_in_memory.insert(page, Arc::new(payload.to_vec()));
+        records.retain(|_, record| !record.is_description());
         Some(records.into_keys().collect())
     }
 

@@ -4,14 +4,17 @@
 
 use super::{
     CUSTOMER_RECORDS_TABLE_ID, CustomerRecordId, CustomerRecords, CustomerRecordsCommand,
-    EncryptedCustomerRecord, PAYMENT_TEXTS_TABLE_ID, RecordPages, RecordWrite, slot_of_customer,
+    EncryptedCustomerRecord, PAYMENT_TEXTS_TABLE_ID, RecordPages, RecordWrite, SealedDescription,
+    slot_of_customer,
 };
+use fen_api::payment_purpose_key;
+use fen_book::{AccountId, TransferId};
 use fen_store::checkpoint::{PageId, PageStore};
 use fen_store::disk::MemoryDisk;
 use proptest::collection::vec;
 use proptest::prelude::*;
 use proptest::sample::select;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::sync::Arc;
 
@@ -33,6 +36,27 @@ fn text(version: u64, bytes: usize) -> EncryptedCustomerRecord {
         key_id: version * 7,
         ciphertext: vec![version.to_le_bytes()[0]; bytes].into(),
     }
+}
+
+fn payment_key(payment: u64) -> u64 {
+    payment_purpose_key(payment.into())
+}
+
+/// Stores a description, after its payer's details if there are none.
+fn describe(records: &mut CustomerRecords, version: u64, (payer, payment): (u64, u64), bytes: usize) {
+    let id = CustomerRecordId::for_customer_details(payer);
+    if records.live_record(id).is_none() {
+        let details = command(records, id, details(version, records.last_erasure_version(payer)));
+        assert!(records.apply(details, 0).unwrap());
+    }
+    let (transfer_id, ciphertext) = (TransferId::new(payment.into()), &text(version, bytes).ciphertext);
+    records
+        .store_description(&SealedDescription { transfer_id, customer_id: payer, key_id: 1, ciphertext }, 0)
+        .unwrap();
+}
+
+fn details(version: u64, last_erasure_version: u64) -> EncryptedCustomerRecord {
+    EncryptedCustomerRecord { key_first_used_version: version, last_erasure_version, ..text(version, 1) }
 }
 
 fn command(
@@ -74,7 +98,7 @@ impl Replica {
 
     fn write(&mut self, id: CustomerRecordId, record: EncryptedCustomerRecord) {
         let command = command(&self.records, id, record);
-        assert!(self.records.apply(command, 0));
+        assert!(self.records.apply(command, 0).unwrap());
     }
 
     /// Completes the checkpoint in progress, or a new one. Returns the number of text pages written.
@@ -175,6 +199,50 @@ fn corrupt_page_is_an_error_and_not_a_missing_text() {
 }
 
 #[test]
+fn description_is_read_from_its_page_only_to_return_or_remove_it() {
+    let mut replica = Replica::open(MemoryDisk::new());
+    for payment in 1..=7 {
+        describe(&mut replica.records, payment, (1, payment), LARGE_TEXT_BYTES);
+    }
+    assert_eq!(replica.checkpoint(), 3);
+    let disk_calls = replica.disk.call_count();
+    describe(&mut replica.records, 8, (1, 8), 10);
+    assert!(!replica.records.may_have_text(payment_key(9)));
+    assert_eq!(replica.disk.call_count(), disk_calls);
+
+    for payment in 4..=6 {
+        replica.write(text_id(1, payment_key(payment)), EncryptedCustomerRecord::tombstone(9));
+    }
+    replica.checkpoint();
+    assert_eq!(replica.stored_text_pages(), 2, "erased descriptions leave the checkpoint");
+
+    let generation = replica.store.pin_current_generation();
+    let (_, location) = generation.pages().find(|(id, _)| id.table == PAYMENT_TEXTS_TABLE_ID).unwrap();
+    assert!(replica.disk.flip_bit(&Path::new(DIRECTORY).join("pages"), location.offset(), 0));
+    assert!(replica.records.read_payment_texts(&[payment_key(1)].into()).is_err());
+    let erasure =
+        command(&replica.records, text_id(1, payment_key(1)), EncryptedCustomerRecord::tombstone(10));
+    assert!(replica.records.apply(erasure, 0).is_err(), "an erasure is not acknowledged without its effect");
+}
+
+#[test]
+fn removing_a_description_keeps_another_with_the_same_hash() {
+    // Multiplied by the index's constant, these differ by one.
+    let ids = [5, 0xf1de_83e1_9937_733d_u64.wrapping_add(5)].map(|payment| text_id(1, payment));
+    let payments: BTreeSet<u64> = ids.iter().filter_map(|id| id.payment_id_low_bits).collect();
+    let mut records = CustomerRecords::default();
+    records.insert(CustomerRecordId::for_customer_details(1), details(1, 0));
+    records.insert(ids[0], EncryptedCustomerRecord { key_id: 0, ..text(2, 10) });
+    assert!(payments.iter().all(|payment| records.may_have_text(*payment)));
+    assert!(records.read_payment_texts(&payments).unwrap().into_keys().eq([ids[0]]));
+    records.insert(ids[1], EncryptedCustomerRecord { key_id: 0, ..text(3, 10) });
+    records.remove_description(ids[0]).unwrap();
+    assert!(records.read_payment_texts(&payments).unwrap().into_keys().eq([ids[1]]));
+    records.remove_description(ids[1]).unwrap();
+    assert!(!records.has_paged_texts() && !records.may_have_text(5));
+}
+
+#[test]
 fn scrub_resumes_at_the_next_page_and_ignores_a_replaced_one() {
     let mut replica = Replica::with_retired_texts();
     let generation = replica.store.pin_current_generation();
@@ -194,6 +262,15 @@ enum Step {
         payer: u64,
         payment: u64,
         bytes: usize,
+    },
+    Describe {
+        payer: u64,
+        payment: u64,
+        bytes: usize,
+    },
+    Discard {
+        payer: u64,
+        payment: u64,
     },
     /// An erasure that was planned `delay` steps earlier.
     Erase {
@@ -215,6 +292,9 @@ fn any_step() -> impl Strategy<Value = Step> {
     prop_oneof![
         24 => (1..=PAYERS, 0..PAYMENTS, sizes)
             .prop_map(|(payer, payment, bytes)| Step::SetText { payer, payment, bytes }),
+        24 => (1..=PAYERS, 0..PAYMENTS, select(vec![1, 100, LARGE_TEXT_BYTES, 30_000]))
+            .prop_map(|(payer, payment, bytes)| Step::Describe { payer, payment, bytes }),
+        6 => (1..=PAYERS, 0..PAYMENTS).prop_map(|(payer, payment)| Step::Discard { payer, payment }),
         2 => (1..=PAYERS, 0..8_u64).prop_map(|(payer, delay)| Step::Erase { payer, delay }),
         1 => (1..=PAYERS).prop_map(|departing_payer| Step::Split { departing_payer }),
         3 => Just(Step::Freeze),
@@ -228,9 +308,19 @@ fn any_step() -> impl Strategy<Value = Step> {
 fn apply(records: &mut CustomerRecords, version: u64, step: Step) -> bool {
     let (id, record) = match step {
         Step::SetText { payer, payment, bytes } => {
-            let id = text_id(payer, payment);
+            let id = text_id(payer, payment_key(payment));
             let last_erasure_version = records.get(id).map_or(0, |header| header.last_erasure_version);
             (id, EncryptedCustomerRecord { last_erasure_version, ..text(version, bytes) })
+        }
+        Step::Describe { payer, payment, bytes } => {
+            describe(records, version, (payer, payment), bytes);
+            return true;
+        }
+        Step::Discard { payer, payment } => {
+            records
+                .discard_description(AccountId::new(payer.into()), TransferId::new(payment.into()))
+                .unwrap();
+            return true;
         }
         Step::Erase { payer, delay } => (
             CustomerRecordId::for_customer_details(payer),
@@ -243,10 +333,10 @@ fn apply(records: &mut CustomerRecords, version: u64, step: Step) -> bool {
         Step::Freeze | Step::Checkpoint | Step::Restart | Step::TakeView => return true,
     };
     let command = command(records, id, record);
-    records.apply(command, 0)
+    records.apply(command, 0).unwrap()
 }
 
-/// The rules for records, without pages or indexes.
+/// The rules for records, without pages or indexes. A description has the key id 0.
 #[derive(Default)]
 struct ExpectedCustomerRecords(BTreeMap<CustomerRecordId, EncryptedCustomerRecord>);
 
@@ -258,9 +348,30 @@ impl ExpectedCustomerRecords {
     fn apply(&mut self, version: u64, step: Step) {
         match step {
             Step::SetText { payer, payment, bytes } => {
-                let id = text_id(payer, payment);
+                let id = text_id(payer, payment_key(payment));
                 let last_erasure_version = self.last_erasure_version(id);
                 self.0.insert(id, EncryptedCustomerRecord { last_erasure_version, ..text(version, bytes) });
+            }
+            Step::Describe { payer, payment, bytes } => {
+                let (id, owner) =
+                    (text_id(payer, payment_key(payment)), CustomerRecordId::for_customer_details(payer));
+                if self.0.get(&owner).is_none_or(EncryptedCustomerRecord::is_erased) {
+                    self.0.insert(owner, details(version, self.last_erasure_version(owner)));
+                }
+                let replaced = self.0.get(&id).filter(|record| !record.is_description());
+                let owner = self.0[&owner].version;
+                let description = EncryptedCustomerRecord {
+                    version: replaced.map_or(owner, |record| record.version.max(owner)) + 1,
+                    key_first_used_version: owner,
+                    key_id: 0,
+                    ..text(version, bytes)
+                };
+                self.0.insert(id, description);
+            }
+            Step::Discard { payer, payment } => {
+                self.0.retain(|id, record| {
+                    !(*id == text_id(payer, payment_key(payment)) && record.is_description())
+                });
             }
             Step::Erase { payer, delay } => self.erase(payer, version - delay),
             Step::Split { departing_payer } => {
@@ -272,10 +383,12 @@ impl ExpectedCustomerRecords {
 
     fn erase(&mut self, payer: u64, version: u64) {
         let details = CustomerRecordId::for_customer_details(payer);
-        if version <= self.last_erasure_version(details) {
+        if self.0.get(&details).is_some_and(|record| version <= record.version) {
             return;
         }
-        self.0.retain(|id, record| id.customer_id != payer || record.version >= version);
+        self.0.retain(|id, record| {
+            id.customer_id != payer || (record.version >= version && !record.is_description())
+        });
         for (id, record) in &mut self.0 {
             if id.customer_id == payer && !record.is_erased() {
                 *record = EncryptedCustomerRecord::tombstone(record.version + 1);
@@ -287,16 +400,28 @@ impl ExpectedCustomerRecords {
     fn assert_matches(&self, records: &CustomerRecords) {
         let headers: BTreeMap<_, _> =
             records.occupied_slots().flat_map(|slot| records.records_in_slot(slot)).collect();
-        let expected: BTreeMap<_, _> = self.0.iter().map(|(id, record)| (*id, record.header())).collect();
+        let with_headers = || self.0.iter().filter(|(_, record)| !record.is_description());
+        let expected: BTreeMap<_, _> = with_headers().map(|(id, record)| (*id, record.header())).collect();
         assert_eq!(headers, expected);
         let ids: Vec<CustomerRecordId> = self.0.keys().copied().collect();
         let stored = records.read_live_records(&ids).unwrap();
-        let live = || self.0.iter().filter(|(_, record)| !record.is_erased());
-        assert!(stored.iter().eq(live()), "the texts differ");
-        for payment in 0..PAYMENTS {
-            let texts = live().filter(|(id, _)| id.payment_id_low_bits == Some(payment));
-            let latest = texts.max_by_key(|(_, record)| record.version).map(|(id, _)| *id);
-            assert_eq!(records.payment_text_record_id(payment), latest);
+        assert!(
+            stored.iter().eq(with_headers().filter(|(_, record)| !record.is_erased())),
+            "the texts differ"
+        );
+        for payment in (0..PAYMENTS).map(payment_key) {
+            let texts = self
+                .0
+                .iter()
+                .filter(|(id, record)| id.payment_id_low_bits == Some(payment) && !record.is_erased());
+            let latest = texts.map(|(_, record)| record.version).max();
+            let found = records.read_payment_texts(&[payment].into()).unwrap();
+            assert!(found.values().map(|record| record.version).eq(latest));
+            assert!(
+                found
+                    .iter()
+                    .all(|(id, record)| self.0.get(id) == Some(record) && records.may_have_text(payment))
+            );
         }
     }
 }
@@ -304,9 +429,10 @@ impl ExpectedCustomerRecords {
 fn assert_same_state(actual: &CustomerRecords, expected: &CustomerRecords) {
     assert!(actual.encode().eq(&expected.encode()), "the records differ");
     assert!(actual.encode_for_digest().eq(&expected.encode_for_digest()), "the digests differ");
-    for payment in 0..PAYMENTS {
-        assert_eq!(actual.payment_text_record_id(payment), expected.payment_text_record_id(payment));
-    }
+    let payments = (0..PAYMENTS).map(payment_key).collect();
+    assert!(
+        actual.read_payment_texts(&payments).unwrap().eq(&expected.read_payment_texts(&payments).unwrap())
+    );
 }
 
 /// Runs the steps on a replica that retires its texts and on records that never do, and compares them with the model.
@@ -337,7 +463,12 @@ fn run_on_both(steps: Vec<Step>) {
                 view = (replica.records.clone(), reference.clone());
             }
             Step::TakeView => view = (replica.records.clone(), reference.clone()),
-            Step::SetText { .. } | Step::Erase { .. } | Step::Split { .. } | Step::Freeze => {}
+            Step::SetText { .. }
+            | Step::Describe { .. }
+            | Step::Discard { .. }
+            | Step::Erase { .. }
+            | Step::Split { .. }
+            | Step::Freeze => {}
         }
         assert_same_state(&replica.records, &reference);
         model.apply(version, step);

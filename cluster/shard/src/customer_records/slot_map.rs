@@ -25,6 +25,11 @@ impl<V: Clone + Default> SlotMap<V> {
         self.0.get(&group_number(slot))?.get(&slot)
     }
 
+    /// Returns whether neither map has been written to since one was cloned from the other.
+    pub(super) fn is_shared_with(&self, other: &Self) -> bool {
+        self.0.values().map(Arc::as_ptr).eq(other.0.values().map(Arc::as_ptr))
+    }
+
     pub(super) fn get_mut(&mut self, slot: Slot) -> Option<&mut V> {
         Arc::make_mut(self.0.get_mut(&group_number(slot))?).get_mut(&slot)
     }

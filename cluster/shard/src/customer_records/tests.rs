@@ -12,6 +12,7 @@ fn write(
 ) -> RecordWrite {
     let record = EncryptedCustomerRecord {
         version,
+        key_id: (!content.is_empty()).into(),
         ciphertext: Bytes::from_static(content),
         ..EncryptedCustomerRecord::default()
     };
@@ -32,16 +33,18 @@ fn conflicting_command_changes_nothing_and_a_retry_is_not_applied_again() {
         CustomerRecordId::for_customer_details(2),
     );
     let first = sample_records_command(1, vec![write(one, (0, 5), b"a")]);
-    assert!(records.apply(first.clone(), NOW_NS));
+    assert!(records.apply(first.clone(), NOW_NS).unwrap());
     assert!(
-        !records.apply(
-            sample_records_command(2, vec![write(two, (0, 6), b"b"), write(one, (0, 6), b"b")]),
-            NOW_NS
-        )
+        !records
+            .apply(
+                sample_records_command(2, vec![write(two, (0, 6), b"b"), write(one, (0, 6), b"b")]),
+                NOW_NS
+            )
+            .unwrap()
     );
     assert_eq!(records.get(two), None);
-    assert!(records.apply(sample_records_command(3, vec![write(one, (5, 7), b"")]), NOW_NS));
-    assert!(!records.apply(first.clone(), NOW_NS));
+    assert!(records.apply(sample_records_command(3, vec![write(one, (5, 7), b"")]), NOW_NS).unwrap());
+    assert!(!records.apply(first.clone(), NOW_NS).unwrap());
     let status = records.recent_requests().item_status(first.receipt.unwrap().id, 0, NOW_NS);
     assert_eq!(status, ItemStatus::Applied, "a retry reports the first outcome");
     assert_eq!((records.live_record(one), records.record_version(one)), (None, 7));
@@ -53,12 +56,16 @@ fn payment_text_that_was_planned_before_its_payers_erasure_is_rejected() {
     let text = CustomerRecordId { customer_id: 1, payment_id_low_bits: Some(9) };
     let erasure =
         RecordWrite { id: payer, expected_version: 0, record: EncryptedCustomerRecord::tombstone(7) };
-    assert!(records.apply(sample_records_command(1, vec![erasure]), NOW_NS));
+    assert!(records.apply(sample_records_command(1, vec![erasure]), NOW_NS).unwrap());
     for version in [6, 7] {
-        assert!(!records.apply(sample_records_command(2, vec![write(text, (0, version), b"rent")]), NOW_NS));
+        assert!(
+            !records
+                .apply(sample_records_command(2, vec![write(text, (0, version), b"rent")]), NOW_NS)
+                .unwrap()
+        );
     }
     assert_eq!(records.payment_text_record_id(9), None);
-    assert!(records.apply(sample_records_command(2, vec![write(text, (0, 8), b"rent")]), NOW_NS));
+    assert!(records.apply(sample_records_command(2, vec![write(text, (0, 8), b"rent")]), NOW_NS).unwrap());
     assert_eq!(records.payment_text_record_id(9), Some(text));
 }
 
@@ -73,7 +80,7 @@ fn state_and_commands_survive_their_encoding() {
     assert!(records.page_changes_since(&CustomerRecords::default(), |_, _| false).pages_to_write.is_empty());
     assert_eq!(CustomerRecordsCommand::decode(&logged.encode()).as_ref(), Some(&logged));
     assert_eq!(CustomerRecordsCommand::decode(&logged.encode()[..200]), None);
-    assert!(records.apply(logged, NOW_NS));
+    assert!(records.apply(logged, NOW_NS).unwrap());
     let mut pages = RecordPages::default();
     for (_, page) in records.page_changes_since(&CustomerRecords::default(), |_, _| false).pages_to_write {
         pages.push_page(&page).unwrap();
@@ -81,10 +88,17 @@ fn state_and_commands_survive_their_encoding() {
     let mut restored = pages.decode().unwrap();
     assert_eq!(restored.encode(), records.encode());
     assert_eq!(restored.payment_text_record_id(9), Some(text));
-    assert!(restored.apply(
-        sample_records_command(2, vec![write(CustomerRecordId::for_customer_details(1), (5, 7), b"")]),
-        NOW_NS
-    ));
+    assert!(
+        restored
+            .apply(
+                sample_records_command(
+                    2,
+                    vec![write(CustomerRecordId::for_customer_details(1), (5, 7), b"")]
+                ),
+                NOW_NS
+            )
+            .unwrap()
+    );
     assert_eq!(restored.payment_text_record_id(9), None, "the text is erased with its payer");
 }
 
@@ -127,12 +141,12 @@ fn erase_payer(version: u64) -> RecordWrite {
 fn erasure_leaves_a_tombstone_only_for_a_text_that_is_later() {
     let (mut records, earlier) = (CustomerRecords::default(), write(text_id(8), (0, 6), b"rent"));
     let texts = vec![earlier.clone(), write(text_id(9), (0, 7), b"rent")];
-    assert!(records.apply(sample_records_command(1, texts), NOW_NS));
-    assert!(records.apply(sample_records_command(2, vec![erase_payer(7)]), NOW_NS));
+    assert!(records.apply(sample_records_command(1, texts), NOW_NS).unwrap());
+    assert!(records.apply(sample_records_command(2, vec![erase_payer(7)]), NOW_NS).unwrap());
     assert_eq!(records.get(text_id(8)), None);
     assert_eq!(records.get(text_id(9)), Some(EncryptedCustomerRecord::tombstone(8).header()));
     assert_eq!(records.0.payers_by_payment.values().map(|payers| payers.rows().count()).sum::<usize>(), 1);
-    assert!(!records.apply(sample_records_command(3, vec![earlier]), NOW_NS));
+    assert!(!records.apply(sample_records_command(3, vec![earlier]), NOW_NS).unwrap());
 }
 
 #[test]
@@ -140,7 +154,7 @@ fn erasure_covers_an_earlier_text_anywhere_in_its_command() {
     let (erasure, text) = (erase_payer(7), write(text_id(8), (0, 6), b"rent"));
     for writes in [vec![text.clone(), erasure.clone()], vec![erasure, text]] {
         let mut records = CustomerRecords::default();
-        assert!(records.apply(sample_records_command(1, writes), NOW_NS));
+        assert!(records.apply(sample_records_command(1, writes), NOW_NS).unwrap());
         assert_eq!(records.get(text_id(8)), None);
     }
 }
@@ -152,9 +166,9 @@ fn new_record_changes_one_page_of_its_bucket() {
     let create = |version: u64| {
         write(CustomerRecordId::for_customer_details(1_000 - version), (0, version), &[7; 1_000])
     };
-    assert!(records.apply(sample_records_command(1, (1..=200).map(create).collect()), NOW_NS));
+    assert!(records.apply(sample_records_command(1, (1..=200).map(create).collect()), NOW_NS).unwrap());
     assert_eq!(checkpoint.write(&records), 1 + 4);
-    assert!(records.apply(sample_records_command(2, vec![create(201)]), NOW_NS));
+    assert!(records.apply(sample_records_command(2, vec![create(201)]), NOW_NS).unwrap());
     assert_eq!(checkpoint.write(&records), 1 + 1);
     checkpoint.previous = CustomerRecords::default();
     assert_eq!(checkpoint.write(&records), 0, "a restart rewrites nothing");
@@ -169,15 +183,22 @@ fn checkpoint_writes_only_changed_buckets() {
     let mut checkpoint = |records: &CustomerRecords| stored.write(records);
     let create = |customer| write(CustomerRecordId::for_customer_details(customer), (0, 1), b"name");
     let mut records = CustomerRecords::default();
-    assert!(records.apply(sample_records_command(1, (1..=1_000).map(create).collect()), NOW_NS));
+    assert!(records.apply(sample_records_command(1, (1..=1_000).map(create).collect()), NOW_NS).unwrap());
     assert_eq!(checkpoint(&records), 1 + 4);
     assert_eq!(checkpoint(&records), 0);
-    assert!(records.apply(
-        sample_records_command(2, vec![write(CustomerRecordId::for_customer_details(9), (1, 2), b"")]),
-        NOW_NS
-    ));
+    assert!(
+        records
+            .apply(
+                sample_records_command(
+                    2,
+                    vec![write(CustomerRecordId::for_customer_details(9), (1, 2), b"")]
+                ),
+                NOW_NS
+            )
+            .unwrap()
+    );
     assert_eq!(checkpoint(&records), 1 + 1);
-    assert!(records.apply(sample_records_command(3, (1_001..=1_030).map(create).collect()), NOW_NS));
+    assert!(records.apply(sample_records_command(3, (1_001..=1_030).map(create).collect()), NOW_NS).unwrap());
     assert_eq!(checkpoint(&records), 1 + 8, "the buckets are divided");
     records.retain_slots(|slot| slot == slot_of_customer(9));
     assert_eq!(checkpoint(&records), 1, "the header has not changed");

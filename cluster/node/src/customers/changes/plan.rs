@@ -93,8 +93,6 @@ impl CustomerWritePlan {
         if existing.is_none() && id.payment_id_low_bits.is_none() && records.live_record(id).is_some() {
             return Ok(Some(RejectionReason::MissingKey));
         }
-        // A text that was logged with its transfer is under its customer's key. Its replacement gets a key of its own.
-        let existing = existing.filter(|_| records.get(id).is_some_and(|record| record.has_own_key()));
         let key = existing.as_ref().map(SealedEntry::key);
         let current = existing.map(SealedEntry::open).transpose()?;
         let mut details = current.clone().unwrap_or_default();

@@ -250,7 +250,7 @@ impl Simulation {
     fn commit(&mut self, planned: PlannedCommand) -> bool {
         let PlannedCommand { command, shard, call, customers, rejection, planned_at_seconds } = planned;
         let is_served = command.expected_versions().all(|(id, _)| self.shard_of(id.slot()) == shard);
-        if !is_served || !self.shards[shard].apply(command, self.seconds * SECOND_NS) {
+        if !is_served || !self.shards[shard].apply(command, self.seconds * SECOND_NS).unwrap() {
             return false;
         }
         if let Some((customer, reason)) = rejection {
