@@ -1,6 +1,6 @@
 //! Calculates the core ledger's hardware cost per account and year from a capacity model and a price file.
 //!
-//! An account consumes three resources: memory (its record and index on every replica), disk (its transfers,
+//! An account consumes three resources: memory (its record and the index of its descriptions, on every replica), disk (its transfers,
 //! retained for years) and CPU (its transfers at the peak hour). Nodes are identical and indivisible, so the
 //! most demanding of the three determines their number. Disk beyond that of the nodes is bought per gigabyte,
 //! as are object storage for old history and backups, and traffic between replicas. A standby site repeats the nodes and disks. Every input is printed along with the result of doubling
@@ -9,11 +9,16 @@
 //! All other layers of a bank's IT are deliberately excluded. They are listed with the result, so that it is
 //! not mistaken for the total cost.
 
+mod prices;
+
+pub use prices::{NodePriceAndSize, Prices, Usage, read_prices};
+
 use crate::capacity::CapacityModel;
 use crate::error::{LoadError, LoadResult, file_error};
 use crate::measure::ratio_or_zero;
 use crate::report::RunReport;
-use serde::{Deserialize, Serialize};
+use prices::{DAYS_PER_YEAR, RECORDS_PER_CROSS_SHARD_TRANSFER};
+use serde::Serialize;
 use std::path::Path;
 
 /// A bank's IT costs other than the core ledger's hardware, all excluded from this model.
@@ -27,164 +32,6 @@ pub const EXCLUDED_COSTS: [&str; 8] = [
     "test and staging environments, the link between sites, spare capacity for failures",
     "buildings, taxes, financing costs, volume discounts",
 ];
-
-/// Prices and usage assumptions, read from a TOML file.
-#[derive(Clone, PartialEq, Debug, Deserialize, Serialize)]
-#[serde(deny_unknown_fields)]
-pub struct Prices {
-    /// A description of where the prices come from, printed with the result.
-    pub source: String,
-    /// The date on which the prices were valid.
-    pub date: String,
-    /// The price and size of a node.
-    pub node: NodePriceAndSize,
-    /// The price of disk space in addition to the nodes' own disks, in yuan per gigabyte (10^9 bytes) per month.
-    pub disk_yuan_per_gigabyte_month: f64,
-    /// The price of object storage, in yuan per gigabyte per month. Defaults to the disk price.
-    #[serde(default)]
-    pub object_yuan_per_gigabyte_month: Option<f64>,
-    /// The price of traffic between replicas, in yuan per gigabyte. Zero within one site.
-    #[serde(default)]
-    pub network_yuan_per_gigabyte: f64,
-    /// The assumed size, workload and deployment of the bank.
-    #[serde(default)]
-    pub usage: Usage,
-}
-
-/// A node's price and size.
-#[derive(Clone, PartialEq, Debug, Deserialize, Serialize)]
-#[serde(deny_unknown_fields)]
-pub struct NodePriceAndSize {
-    /// The name of the node type.
-    pub name: String,
-    /// The all-inclusive price of one node per year.
-    pub yuan_per_year: f64,
-    /// The number of CPUs.
-    #[serde(alias = "cpus")]
-    #[serde(rename = "processors")]
-    pub cpu_count: f64,
-    /// Memory, in gibibytes.
-    pub memory_gibibytes: f64,
-    /// Included disk space, in gigabytes.
-    pub disk_gigabytes: f64,
-}
-
-/// The cost model's assumptions about a bank's size, workload and deployment.
-#[derive(Clone, PartialEq, Debug, Deserialize, Serialize)]
-#[serde(default, deny_unknown_fields)]
-pub struct Usage {
-    /// The number of accounts in the bank.
-    pub accounts: f64,
-    /// The average number of transfers per account per day.
-    pub transfers_per_account_day: f64,
-    /// The ratio of peak-hour load to mean load.
-    pub peak_over_mean: f64,
-    /// The replication factor.
-    pub replicas: f64,
-    /// The retention period of transfers.
-    pub retention_years: f64,
-    /// The age at which history moves to object storage, where it is stored once. If it is absent, history stays on every replica.
-    pub local_history_years: Option<f64>,
-    /// The target utilisation of a node's memory and CPUs, as a fraction.
-    #[serde(alias = "utilisation")]
-    #[serde(rename = "fill")]
-    pub target_utilisation: f64,
-    /// Memory reserved for the operating system, in gibibytes. The program's own usage is measured.
-    #[serde(rename = "reserved_gibibytes")]
-    pub os_memory_gibibytes: f64,
-    /// The number of shard replicas per node.
-    pub shards_per_node: f64,
-    /// The multiplier on single-node CPU time per transfer that covers the gateway, consensus and encryption.
-    /// Runs with several replicas already include this overhead.
-    #[serde(alias = "cpu_overhead")]
-    #[serde(rename = "processor_overhead")]
-    pub cpu_overhead_factor: f64,
-    /// The fraction of all transfers that cross shards. The total includes postings to and from the bank's own
-    /// accounts, which never cross shards.
-    pub cross_shard_share: f64,
-    /// The CPU time of a cross-shard transfer, as a multiple of that of a transfer within one shard.
-    pub cross_shard_cpu_factor: f64,
-    /// The CPU time of a single-shard transfer in a large cluster, as a multiple of that in a small cluster.
-    pub scale_out_cpu_factor: f64,
-    /// The fraction of transfers that arrive as single payments with a description. The others arrive in batches.
-    pub single_share: f64,
-    /// The CPU time of such a payment on all replicas, in microseconds.
-    pub payment_cpu_us: f64,
-    /// The bytes that its description takes on each replica.
-    pub text_bytes: f64,
-    /// The number of balance lookups for each single payment.
-    pub reads_per_payment: f64,
-    /// The CPU time of a lookup, in microseconds.
-    pub read_cpu_us: f64,
-    /// The number of standby sites, each of the primary's size.
-    pub standby_sites: f64,
-    /// The number of copies of all history in object storage, as backups.
-    pub backup_copies: f64,
-    /// Whether `payment_cpu_us` comes from a run.
-    #[serde(skip_deserializing)]
-    pub is_payment_cpu_measured: bool,
-    /// Whether `read_cpu_us` comes from a run.
-    #[serde(skip_deserializing)]
-    pub is_read_cpu_measured: bool,
-}
-
-/// A cross-shard transfer is sent to, and stored on, two shards.
-const RECORDS_PER_CROSS_SHARD_TRANSFER: f64 = 2.0;
-
-impl Usage {
-    /// Returns the multiplier that adjusts a per-transfer measurement from the benchmark runs' share of
-    /// cross-shard transfers to the assumed share. A cross-shard transfer needs `factor` times as much of the
-    /// resource as a single-shard one.
-    fn cross_shard_multiplier(&self, capacity: &CapacityModel, factor: f64) -> f64 {
-        let cost_at = |share: f64| 1.0 + share * (factor - 1.0);
-        cost_at(self.cross_shard_share) / cost_at(capacity.cross_shard_share)
-    }
-
-    /// Returns the CPU seconds of an average transfer, per replica.
-    pub(crate) fn cpu_per_transfer(&self, capacity: &CapacityModel) -> f64 {
-        let overhead = if capacity.is_replicated { 1.0 } else { self.cpu_overhead_factor };
-        let cross_shard = self.cross_shard_multiplier(capacity, self.cross_shard_cpu_factor);
-        let batched = capacity.cpu_per_transfer.cost_at_shards(self.shards_per_node) * overhead * cross_shard;
-        let single = (self.payment_cpu_us + self.reads_per_payment * self.read_cpu_us) / 1e6 / self.replicas;
-        (self.single_share * single + (1.0 - self.single_share) * batched) * self.scale_out_cpu_factor
-    }
-
-    /// Returns the disk bytes of an average transfer, per replica.
-    pub(crate) fn disk_per_transfer(&self, capacity: &CapacityModel) -> f64 {
-        capacity.disk_per_transfer.mean
-            * self.cross_shard_multiplier(capacity, RECORDS_PER_CROSS_SHARD_TRANSFER)
-            + self.single_share * self.text_bytes
-    }
-}
-
-impl Default for Usage {
-    fn default() -> Self {
-        Self {
-            accounts: 10_000_000.0,
-            transfers_per_account_day: 3.0,
-            peak_over_mean: 10.0,
-            replicas: 3.0,
-            retention_years: 5.0,
-            local_history_years: None,
-            target_utilisation: 0.6,
-            os_memory_gibibytes: 2.0,
-            shards_per_node: 8.0,
-            cpu_overhead_factor: 3.0,
-            cross_shard_share: 0.5,
-            cross_shard_cpu_factor: 4.0,
-            scale_out_cpu_factor: 1.0,
-            single_share: 1.0,
-            payment_cpu_us: 1_000.0,
-            text_bytes: 120.0,
-            reads_per_payment: 5.0,
-            read_cpu_us: 200.0,
-            standby_sites: 1.0,
-            backup_copies: 1.0,
-            is_payment_cpu_measured: false,
-            is_read_cpu_measured: false,
-        }
-    }
-}
 
 /// The cost model's estimate for one bank: the hardware that it needs, and the cost per account and year.
 #[derive(Clone, PartialEq, Debug, Serialize)]
@@ -220,7 +67,6 @@ pub struct CostEstimate {
 
 pub(crate) const GIBIBYTE_BYTES: f64 = 1_073_741_824.0;
 pub(crate) const SECONDS_PER_DAY: f64 = 86_400.0;
-const DAYS_PER_YEAR: f64 = 365.0;
 
 /// Default network bytes per transfer to each additional replica, if no run measured them: the 128-byte
 /// record plus its share of the framing.
@@ -252,7 +98,7 @@ pub fn calculate_cost_with_extra_resources(
     let (usage, node) = (&prices.usage, &prices.node);
     let mean_per_second = usage.accounts * usage.transfers_per_account_day / SECONDS_PER_DAY;
     let peak_per_second = mean_per_second * usage.peak_over_mean;
-    let memory = usage.accounts * usage.replicas * (capacity.memory_per_account.mean + load.memory_bytes);
+    let memory = usage.accounts * usage.replicas * (usage.memory_per_account(capacity) + load.memory_bytes);
     let reserved_memory = usage.os_memory_gibibytes * GIBIBYTE_BYTES
         + capacity.base_memory_per_node.cost_at_shards(usage.shards_per_node);
     let usable_memory =
@@ -270,7 +116,7 @@ pub fn calculate_cost_with_extra_resources(
         usage.local_history_years.map_or(0.0, |local| (usage.retention_years - local).max(0.0));
     let object_gigabytes = transfers_per_year
         * archived_years
-        * usage.disk_per_transfer(capacity)
+        * usage.disk_per_transfer_without_text(capacity)
         * capacity.journal_disk_fraction
         / 1e9;
     let history_gigabytes =
@@ -452,7 +298,7 @@ pub fn input_sensitivities(capacity: &CapacityModel, prices: &Prices) -> Vec<Inp
 }
 
 /// Returns the inputs for single payments, standby sites and backups.
-fn single_payment_inputs(usage: &Usage) -> [(&'static str, f64, DoubleInputFn); 7] {
+fn single_payment_inputs(usage: &Usage) -> [(&'static str, f64, DoubleInputFn); 8] {
     let payment =
         ["assumed: CPU microseconds per single payment", "measured: CPU microseconds per single payment"];
     let lookup = ["assumed: CPU microseconds per lookup", "measured: CPU microseconds per lookup"];
@@ -467,48 +313,13 @@ fn single_payment_inputs(usage: &Usage) -> [(&'static str, f64, DoubleInputFn); 
             p.usage.single_share = (p.usage.single_share * 2.0).min(1.0);
         }),
         ("assumed: disk bytes per description", usage.text_bytes, |_, p| p.usage.text_bytes *= 2.0),
+        ("assumed: memory bytes per description", usage.text_memory_bytes, |_, p| {
+            p.usage.text_memory_bytes *= 2.0;
+        }),
         ("assumed: lookups per payment", usage.reads_per_payment, |_, p| p.usage.reads_per_payment *= 2.0),
         ("assumed: standby sites", usage.standby_sites, |_, p| p.usage.standby_sites *= 2.0),
         ("assumed: backup copies", usage.backup_copies, |_, p| p.usage.backup_copies *= 2.0),
     ]
-}
-
-/// Reads a price file.
-///
-/// # Errors
-/// Returns an error if the file cannot be read, or if a field is missing, unknown or not a positive number.
-pub fn read_prices(path: &Path) -> LoadResult<Prices> {
-    let text = fen_tabular::read_document_file(path).map_err(file_error(path))?;
-    let invalid = |message: String| LoadError::InvalidParameter(format!("{}: {message}", path.display()));
-    let prices: Prices = fen_tabular::from_toml(&text).map_err(|error| invalid(error.to_string()))?;
-    let usage = &prices.usage;
-    let positive = [
-        ("node.yuan_per_year", prices.node.yuan_per_year),
-        ("node.processors", prices.node.cpu_count),
-        ("node.memory_gibibytes", prices.node.memory_gibibytes - usage.os_memory_gibibytes),
-        ("usage.accounts", usage.accounts),
-        ("usage.replicas", usage.replicas),
-        ("usage.fill", usage.target_utilisation),
-        ("usage.local_history_years", usage.local_history_years.unwrap_or(1.0)),
-        ("object_yuan_per_gigabyte_month", prices.object_yuan_per_gigabyte_month.unwrap_or(1.0)),
-        ("usage.cross_shard_cpu_factor", usage.cross_shard_cpu_factor),
-        ("usage.scale_out_cpu_factor", usage.scale_out_cpu_factor),
-    ];
-    for (name, value) in positive {
-        if value.is_nan() || value <= 0.0 {
-            return Err(invalid(format!(
-                "{name} must be greater than zero (memory must exceed the reserved amount)"
-            )));
-        }
-    }
-    for (name, share) in
-        [("cross_shard_share", usage.cross_shard_share), ("single_share", usage.single_share)]
-    {
-        if !(0.0..=1.0).contains(&share) {
-            return Err(invalid(format!("usage.{name} must be 0 to 1")));
-        }
-    }
-    Ok(prices)
 }
 
 /// Reads a report printed by `fen bench --json` from the last line of a file.
@@ -628,12 +439,32 @@ mod tests {
     /// which is 60 CPUs, or 7.5 nodes at half their capacity. A transfer and its text take 220 bytes.
     #[test]
     fn single_payments_reads_a_standby_and_a_backup_are_charged() {
-        let usage =
-            Usage { accounts: 86.4e6, target_utilisation: 0.5, cross_shard_share: 0.0, ..Usage::default() };
+        let usage = Usage {
+            accounts: 86.4e6,
+            target_utilisation: 0.5,
+            cross_shard_share: 0.0,
+            text_memory_bytes: 0.0,
+            ..Usage::default()
+        };
         let cost = calculate_cost(&sample_capacity(), &Prices { usage, ..sample_prices() });
         assert!((cost.nodes_for_processor - 7.5).abs() < 1e-9, "{cost:?}");
         assert!((cost.nodes_yuan - 2.0 * 8.0 * 10_000.0 / 86.4e6).abs() < 1e-12, "{cost:?}");
         assert!((cost.disk_yuan - 5_475.0 * 220.0 * (2.0 * 3.0 + 1.0) / 1e9 * 12.0).abs() < 1e-9, "{cost:?}");
+    }
+
+    /// An account's 5,475 descriptions take 43,800 bytes of memory and 657,000 of disk, whatever is archived.
+    #[test]
+    fn descriptions_stay_in_memory_and_on_the_nodes() {
+        let mut prices = Prices { object_yuan_per_gigabyte_month: Some(0.25), ..sample_prices() };
+        prices.usage.local_history_years = Some(1.0);
+        let plain = calculate_cost(&sample_capacity(), &prices);
+        prices.usage.single_share = 1.0;
+        let described = calculate_cost(&sample_capacity(), &prices);
+        assert!((described.nodes_for_memory / plain.nodes_for_memory - 43_928.0 / 128.0).abs() < 1e-9);
+        assert!(
+            (described.disk_yuan - plain.disk_yuan - 3.0 * 657_000.0 / 1e9 * 12.0).abs() < 1e-9,
+            "{described:?}"
+        );
     }
 
     #[test]

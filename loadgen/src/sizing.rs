@@ -16,7 +16,7 @@ pub struct ResourcesForPaymentVolume {
     /// CPUs used during the peak hour.
     #[serde(rename = "processors")]
     pub peak_cpus: f64,
-    /// Memory for all accounts, in gibibytes.
+    /// Memory for all accounts and their descriptions at full retention, in gibibytes.
     pub memory_gibibytes: f64,
     /// Daily growth of the history, in gigabytes.
     pub disk_gigabytes_per_day: f64,
@@ -38,7 +38,7 @@ pub fn calculate_sizing(
     let (usage, node) = (&prices.usage, &prices.node);
     let nodes = calculate_cost(capacity, &prices).nodes;
     let seconds = usage.cpu_per_transfer(capacity) * usage.replicas;
-    let memory = usage.accounts * usage.replicas * capacity.memory_per_account.mean;
+    let memory = usage.accounts * usage.replicas * usage.memory_per_account(capacity);
     let disk_gigabytes_per_day = payments_per_day * usage.replicas * usage.disk_per_transfer(capacity) / 1e9;
     let free = node.disk_gigabytes - capacity.base_disk_per_node.cost_at_shards(usage.shards_per_node) / 1e9;
     ResourcesForPaymentVolume {
