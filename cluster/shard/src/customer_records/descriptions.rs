@@ -163,7 +163,7 @@ impl CustomerRecords {
 
     /// Removes the description with this id, if there is one. Blocks while it reads that description's page.
     pub(super) fn remove_description(&mut self, id: CustomerRecordId) -> io::Result<()> {
-        if self.0.paged_texts.description_locations(id).is_empty() {
+        if self.0.paged_texts.description_locations(id).next().is_none() {
             return Ok(());
         }
         Arc::make_mut(&mut self.0).paged_texts.remove_description(id)

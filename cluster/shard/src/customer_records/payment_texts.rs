@@ -306,7 +306,7 @@ impl PaymentTexts {
 
     /// Removes a description. Blocks while it reads the page, if there is such a description.
     pub(super) fn remove_description(&mut self, id: CustomerRecordId) -> io::Result<()> {
-        for location in self.description_locations(id) {
+        for location in self.description_locations(id).collect::<Vec<_>>() {
             let (page, payment) = (page_at(location), id.payment_id_low_bits.unwrap_or_default());
             let mut records = self.read_page(page, |_| true)?;
             let Some(removed) = records.remove(&id).filter(EncryptedCustomerRecord::is_description) else {
@@ -327,10 +327,10 @@ impl PaymentTexts {
     }
 
     /// Returns the locations that may have the description with this id.
-    pub(super) fn description_locations(&self, id: CustomerRecordId) -> Vec<Location> {
+    pub(super) fn description_locations(&self, id: CustomerRecordId) -> impl Iterator<Item = Location> {
         let candidates =
             id.payment_id_low_bits.into_iter().flat_map(|payment| self.descriptions.candidates(payment));
-        candidates.filter(|location| location.slot == id.slot()).collect()
+        candidates.filter(move |location| location.slot == id.slot())
     }
 
     pub(super) fn may_have_description(&self, payment: u64) -> bool {
@@ -351,7 +351,7 @@ impl PaymentTexts {
         let mut found = RecordsById::new();
         for page in locations.map(page_at).collect::<BTreeSet<u32>>() {
             let records = self.read_page(page, |id| id.payment_id_low_bits.is_some_and(&is_wanted))?;
-            found.extend(records.into_iter().filter(|(id, record)| self.has_description(*id, record)));
+            found.extend(records.into_iter().filter(|(id, record)| self.has_description(page, *id, record)));
         }
         Ok(found)
     }
@@ -362,8 +362,8 @@ impl PaymentTexts {
     }
 
     /// Returns whether a record of a page is a description. Those of slots that have left stay until the next checkpoint.
-    fn has_description(&self, id: CustomerRecordId, record: &EncryptedCustomerRecord) -> bool {
-        record.is_description() && self.index_by_slot.get(id.slot()).is_some()
+    fn has_description(&self, page: u32, id: CustomerRecordId, record: &EncryptedCustomerRecord) -> bool {
+        record.is_description() && self.description_locations(id).any(|location| page_at(location) == page)
     }
 
     pub(super) fn retain_slots(&mut self, is_served: impl Fn(Slot) -> bool) {
@@ -452,7 +452,8 @@ impl PaymentTexts {
         for &page in &self.changed_pages {
             let mut records = self.read_page(page, |_| true)?;
             records.retain(|id, record| {
-                self.has_description(*id, record) || self.entry(*id).is_some_and(|entry| entry.page == page)
+                self.has_description(page, *id, record)
+                    || self.entry(*id).is_some_and(|entry| entry.page == page)
             });
             let payload = encode_payload(&records);
             let id = PageId { table: PAYMENT_TEXTS_TABLE_ID, page };
