@@ -209,8 +209,8 @@ async fn loan_that_pays_a_merchant_needs_the_rights_to_lend_and_to_pay() {
         bank.add_user(name, std::slice::from_ref(&grants)).await;
     }
     bank.enforce_grants("sun").await;
-    let purchase = json!({"op": "disburse", "id": 900, "loan_id": 900, "product_id": 103, "account_id": 1003,
-        "amount": "50000", "annual_rate": "12", "periods": 12, "merchant": {"account_id": 1001}});
+    let purchase = json!({"op": "disburse", "id": 900, "loan_id": 900, "product_id": 103, "account_id": 2003,
+        "amount": "50000", "annual_rate": "12", "periods": 12, "merchant": {"account_id": 2004}});
     for name in ["lender", "teller"] {
         let error = bank.execute_as(name, &purchase).await.unwrap_err();
         assert!(matches!(error.error_cause(), Some(ErrorCause::MissingRole { .. })), "{name}: {error}");
