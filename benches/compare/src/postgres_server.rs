@@ -183,18 +183,27 @@ impl ReplicatedPostgres {
         Ok(client)
     }
 
-    /// Finishes the background work from loading, so that none of it is timed. Also checks that both standbys follow.
+    /// Finishes the background work from loading, so that none of it is timed. Also waits until both standbys follow.
     pub(crate) async fn finish_loading(&self) -> CompareResult<()> {
         let client = self.connect().await?;
         // Separate statements: a vacuum cannot run inside a transaction.
         client.batch_execute("vacuum analyze").await?;
         client.batch_execute("checkpoint").await?;
-        match client.query("select from pg_stat_replication where sync_state = 'quorum'", &[]).await?.len() {
-            2 => Ok(()),
-            count => {
-                Err(Error::Startup(format!("PostgreSQL has {count} synchronous standbys instead of two")))
+        // After a short load, the second standby may still be starting.
+        let both_follow = async {
+            while client
+                .query("select from pg_stat_replication where sync_state = 'quorum'", &[])
+                .await?
+                .len()
+                < 2
+            {
+                tokio::time::sleep(Duration::from_millis(50)).await;
             }
-        }
+            Ok(())
+        };
+        let followed = tokio::time::timeout(START_TIMEOUT, both_follow).await;
+        followed
+            .map_err(|_| Error::Startup("PostgreSQL lacks one of its two synchronous standbys".to_owned()))?
     }
 
     /// Returns the servers' processes and their children.
