@@ -23,7 +23,6 @@ mod entries;
 mod files;
 mod find;
 mod query;
-mod references;
 mod reopen;
 mod roots;
 mod sums;
@@ -50,7 +49,6 @@ use fen_book::{
 };
 use files::{JournalFiles, OpenSegments};
 use parking_lot::{Mutex, RwLock};
-use references::{RecentReferences, references_of};
 use std::ops::Range;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
@@ -95,7 +93,6 @@ pub struct Journal {
     files: JournalFiles,
     open_segments: OpenSegments,
     sealed_snapshot: RwLock<Arc<SealedSnapshot>>,
-    recent_references: RecentReferences,
     /// Held while a chunk is sealed, so that chunks are sealed sequentially.
     seal_lock: Mutex<()>,
     /// Held while runs are merged.
@@ -128,7 +125,6 @@ impl Journal {
             files,
             open_segments: OpenSegments::default(),
             sealed_snapshot: RwLock::default(),
-            recent_references: RecentReferences::default(),
             seal_lock: Mutex::default(),
             merge_lock: Mutex::default(),
             archive_lock: Mutex::default(),
@@ -308,10 +304,9 @@ impl Journal {
         let sealing = self.seal_lock.lock();
         let view = self.sealed_snapshot();
         let other_runs = self.uses_id_ranges.load(Ordering::Relaxed).then_some(&view.index_runs[..]);
-        let (mut entries, mut references) = (SegmentEntries::for_segment(chunk.number), Vec::new());
+        let mut entries = SegmentEntries::for_segment(chunk.number);
         let bytes = encode_and_visit(chunk, account_ids, &mut |first, records| {
             entries.add_block(first, records, other_runs);
-            references.extend(references_of(first, records));
             if first.is_multiple_of(RECORDS_PER_SEAL_PAUSE) {
                 pause();
             }
@@ -338,7 +333,6 @@ impl Journal {
         let segment_meta = SegmentMeta { checksum: OnceLock::from(checksum), ..segment_meta };
         pause();
         let run = self.files.write_segment_run(chunk.number, entries)?;
-        self.recent_references.keep(hash, references);
         self.publish_snapshot(|sealed| {
             sealed.segments.push(Ok(Arc::new(segment_meta)));
             sealed.index_runs.push(run);

@@ -3,7 +3,7 @@
 
 use super::{JournalError, SegmentMeta};
 use crate::background::WRITE_CHUNK_BYTES;
-use crate::disk::{BlockAlignedBuffer, Disk};
+use crate::disk::Disk;
 use crate::index::{JournalIndexRun, SegmentEntries, parse_run_name, run_name};
 use crate::segment::{Segment, SegmentHash, file_name, parse_file_name, u32_to_usize};
 use parking_lot::Mutex;
@@ -155,13 +155,9 @@ impl JournalFiles {
         let (mut end, mut unsynced) = (0, 0);
         let filled = fill(&mut |bytes| {
             for chunk in bytes.chunks(WRITE_CHUNK_BYTES) {
-                if unsynced == 0 && chunk.len() == WRITE_CHUNK_BYTES {
-                    file.write_durable_at(chunk, end).map_err(error("writing"))?;
-                } else {
-                    file.write_at(chunk, end).map_err(error("writing"))?;
-                    unsynced += chunk.len();
-                }
+                file.write_at(chunk, end).map_err(error("writing"))?;
                 end += chunk.len() as u64;
+                unsynced += chunk.len();
                 if unsynced >= WRITE_CHUNK_BYTES {
                     file.sync().map_err(error("syncing"))?;
                     unsynced = 0;
@@ -228,14 +224,10 @@ impl JournalFiles {
         bytes: &[u8],
         pause: &mut dyn FnMut(),
     ) -> Result<(), JournalError> {
-        // An aligned write bypasses the page cache, where most of a segment would never be read.
-        let mut aligned = BlockAlignedBuffer::zeroed(WRITE_CHUNK_BYTES);
         self.write(&file_name(number, hash), |write| {
             bytes.chunks(WRITE_CHUNK_BYTES).try_for_each(|chunk| {
                 pause();
-                let aligned = &mut aligned.as_mut_slice()[..chunk.len()];
-                aligned.copy_from_slice(chunk);
-                write(aligned)
+                write(chunk)
             })
         })
         .map(drop)

@@ -6,8 +6,8 @@
 use super::entries::is_transfer;
 use super::{FoundRecord, Journal, JournalError, SealedSnapshot, locate_record};
 use crate::segment::{
-    BLOCKS_PER_SEGMENT, RECORDS_PER_BLOCK, RecordBlock, SegmentReader, field, first_record, high_half,
-    low_half, timestamps_overlap, u32_to_usize, usize_to_u32,
+    BLOCKS_PER_SEGMENT, RECORDS_PER_BLOCK, RecordBlock, SegmentReader, field, first_record, from_halves,
+    high_half, low_half, timestamps_overlap, u32_to_usize, usize_to_u32,
 };
 use fen_book::{QueryFilter, RecordNumber};
 use std::collections::VecDeque;
@@ -216,6 +216,37 @@ impl Journal {
     ) -> impl Iterator<Item = Result<FoundRecord, JournalError>> {
         let mut records = SealedRecords::new(self, RecordNumber::ZERO);
         numbers.into_iter().map(move |number| records.read(number.get()).map_err(|(error, _)| error))
+    }
+
+    /// Returns the external references of a segment's transfers (non-zero `user_data_128`), each with its
+    /// position. A segment with no references is not read.
+    pub fn external_references(&self, number: u32) -> Result<Vec<(u128, u32)>, JournalError> {
+        let view = self.sealed_snapshot();
+        let meta = self.segment_meta(&view, number)?;
+        let zone = &meta.zone_map;
+        if zone.field_ranges.as_ref().is_none_or(|fields| fields.user_data_128.max == 0) {
+            return Ok(Vec::new());
+        }
+        let are_all_transfers = u32_to_usize(zone.transfer_count) == BLOCKS_PER_SEGMENT * RECORDS_PER_BLOCK;
+        let mut found = Vec::with_capacity(u32_to_usize(zone.transfer_count));
+        let mut reader = SegmentReader::new(self.segment_in_snapshot(&view, number)?);
+        for block_number in 0..usize_to_u32(BLOCKS_PER_SEGMENT) {
+            let block = reader.load_block(block_number)?;
+            let (low, high) = (
+                block.column_values(field::USER_DATA_128_COLUMN),
+                block.column_values(field::USER_DATA_128_COLUMN + 1),
+            );
+            for row in 0..RECORDS_PER_BLOCK {
+                let reference = from_halves(low[row], high[row]);
+                if reference != 0 && (are_all_transfers || is_transfer(block, row)) {
+                    found.push((
+                        reference,
+                        block_number * usize_to_u32(RECORDS_PER_BLOCK) + usize_to_u32(row),
+                    ));
+                }
+            }
+        }
+        Ok(found)
     }
 }
 

@@ -614,23 +614,3 @@ fn only_old_and_intact_segments_are_archived() {
         fixture.chunks[1].0.records[0]
     );
 }
-
-#[test]
-fn references_of_a_new_segment_need_no_read_and_equal_the_stored_ones() {
-    let disk = MemoryDisk::new();
-    let (journal, (mut chunk, ids)) =
-        (open(&disk), TestChunkGenerator::new(3, 50, TransferIdOrder::Random, 40).generate_chunk());
-    for (record, position) in chunk.records.iter_mut().zip(0_u128..) {
-        record.user_data_128 = position % 3 * (1 << 70 | position);
-    }
-    journal.seal(&chunk, &ids).unwrap();
-    let calls = disk.call_count();
-    let recent = journal.external_references(0).unwrap();
-    assert_eq!(disk.call_count(), calls);
-    assert!(
-        (30_000..CHUNK_RECORDS * 2 / 3).contains(&recent.len()),
-        "records other than transfers have none"
-    );
-    assert_eq!(recent, journal.external_references(0).unwrap());
-    assert!(disk.call_count() > calls);
-}
