@@ -436,7 +436,7 @@ mod tests {
     }
 
     /// 86.4 M accounts pay 3,000 times a second, or 30,000 times at the peak. Each payment and its five lookups take 2 ms,
-    /// which is 60 CPUs, or 7.5 nodes at half their capacity. A transfer and its text take 220 bytes.
+    /// which is 60 CPUs, or 7.5 nodes at half their capacity. A transfer and its text take 235 bytes.
     #[test]
     fn single_payments_reads_a_standby_and_a_backup_are_charged() {
         let usage = Usage {
@@ -449,10 +449,10 @@ mod tests {
         let cost = calculate_cost(&sample_capacity(), &Prices { usage, ..sample_prices() });
         assert!((cost.nodes_for_processor - 7.5).abs() < 1e-9, "{cost:?}");
         assert!((cost.nodes_yuan - 2.0 * 8.0 * 10_000.0 / 86.4e6).abs() < 1e-12, "{cost:?}");
-        assert!((cost.disk_yuan - 5_475.0 * 220.0 * (2.0 * 3.0 + 1.0) / 1e9 * 12.0).abs() < 1e-9, "{cost:?}");
+        assert!((cost.disk_yuan - 5_475.0 * 235.0 * (2.0 * 3.0 + 1.0) / 1e9 * 12.0).abs() < 1e-9, "{cost:?}");
     }
 
-    /// An account's 5,475 descriptions take 43,800 bytes of memory and 657,000 of disk, whatever is archived.
+    /// An account's 5,475 descriptions take 104,025 bytes of memory and 739,125 of disk, whatever is archived.
     #[test]
     fn descriptions_stay_in_memory_and_on_the_nodes() {
         let mut prices = Prices { object_yuan_per_gigabyte_month: Some(0.25), ..sample_prices() };
@@ -460,9 +460,9 @@ mod tests {
         let plain = calculate_cost(&sample_capacity(), &prices);
         prices.usage.single_share = 1.0;
         let described = calculate_cost(&sample_capacity(), &prices);
-        assert!((described.nodes_for_memory / plain.nodes_for_memory - 43_928.0 / 128.0).abs() < 1e-9);
+        assert!((described.nodes_for_memory / plain.nodes_for_memory - 104_153.0 / 128.0).abs() < 1e-9);
         assert!(
-            (described.disk_yuan - plain.disk_yuan - 3.0 * 657_000.0 / 1e9 * 12.0).abs() < 1e-9,
+            (described.disk_yuan - plain.disk_yuan - 3.0 * 739_125.0 / 1e9 * 12.0).abs() < 1e-9,
             "{described:?}"
         );
     }

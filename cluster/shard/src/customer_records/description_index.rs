@@ -1,4 +1,4 @@
-//! Finds the pages that have a payment's description. It takes about 8 bytes of memory for each, and is all that stays there.
+//! Finds the pages that have a payment's description. One short row for each is all that stays in memory.
 //!
 //! A row has 40 bits of the payment's hash, and the page and slot of the description. One lookup in 200 reads a page in vain
 //! once a shard has 5 billion descriptions.
