@@ -37,8 +37,7 @@ pub struct NodePriceAndSize {
     /// The all-inclusive price of one node per year.
     pub yuan_per_year: f64,
     /// The number of CPUs.
-    #[serde(alias = "cpus")]
-    #[serde(rename = "processors")]
+    #[serde(rename(deserialize = "cpus", serialize = "processors"))]
     pub cpu_count: f64,
     /// Memory, in gibibytes.
     pub memory_gibibytes: f64,
@@ -63,8 +62,7 @@ pub struct Usage {
     /// The age at which history moves to object storage, where it is stored once. If it is absent, history stays on every replica.
     pub local_history_years: Option<f64>,
     /// The target utilisation of a node's memory and CPUs, as a fraction.
-    #[serde(alias = "utilisation")]
-    #[serde(rename = "fill")]
+    #[serde(rename(deserialize = "utilisation", serialize = "fill"))]
     pub target_utilisation: f64,
     /// Memory reserved for the operating system, in gibibytes. The program's own usage is measured.
     #[serde(rename = "reserved_gibibytes")]
@@ -73,8 +71,7 @@ pub struct Usage {
     pub shards_per_node: f64,
     /// The multiplier on single-node CPU time per transfer that covers the gateway, consensus and encryption.
     /// Runs with several replicas already include this overhead.
-    #[serde(alias = "cpu_overhead")]
-    #[serde(rename = "processor_overhead")]
+    #[serde(rename(deserialize = "cpu_overhead", serialize = "processor_overhead"))]
     pub cpu_overhead_factor: f64,
     /// The fraction of all transfers that cross shards. The total includes postings to and from the bank's own
     /// accounts, which never cross shards.
@@ -188,11 +185,11 @@ pub fn read_prices(path: &Path) -> LoadResult<Prices> {
     let usage = &prices.usage;
     let positive = [
         ("node.yuan_per_year", prices.node.yuan_per_year),
-        ("node.processors", prices.node.cpu_count),
+        ("node.cpus", prices.node.cpu_count),
         ("node.memory_gibibytes", prices.node.memory_gibibytes - usage.os_memory_gibibytes),
         ("usage.accounts", usage.accounts),
         ("usage.replicas", usage.replicas),
-        ("usage.fill", usage.target_utilisation),
+        ("usage.utilisation", usage.target_utilisation),
         ("usage.local_history_years", usage.local_history_years.unwrap_or(1.0)),
         ("object_yuan_per_gigabyte_month", prices.object_yuan_per_gigabyte_month.unwrap_or(1.0)),
         ("usage.cross_shard_cpu_factor", usage.cross_shard_cpu_factor),
