@@ -8,6 +8,7 @@
 //! ```
 
 mod departed_replicas;
+mod log;
 mod shard_supervisor;
 
 use fen_base::config::Config;
@@ -21,7 +22,7 @@ use fen_net::{
     ReleaseVersions, SecurityMode,
 };
 use fen_node::access::NodeAccess;
-use fen_node::backup::{is_partially_restored, read_restore_origin};
+use fen_node::backup::{self, given_up, is_partially_restored, read_restore_origin, recovery};
 use fen_node::directory::{self, Directory, DirectoryMachine};
 use fen_node::disk_reports::PeerDiskReports;
 use fen_node::files::NodeFiles;
@@ -36,7 +37,7 @@ use fen_node::{
     NodeContext, certificate_renewal, clock_monitor, customers, disk_space, failed_commands, last_hour,
     leadership_transfer, log_notices, reconciler, standby, zone,
 };
-use fen_raft::{GroupId, GroupRegistry, LogWriter, ReplicationGroup, SnapshotInbox};
+use fen_raft::{GroupId, GroupRegistry, ReplicationGroup, SnapshotInbox};
 use fen_store::disk_space::DiskSpace;
 use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
@@ -93,24 +94,27 @@ impl Node {
         let credentials = config.read_tls_credentials()?.map(Credentials::new).transpose()?;
         reject_partial_restore(&environment)?;
         let security = credentials.clone().map_or(SecurityMode::Plaintext, SecurityMode::MutualTls);
-        let log_writer = open_log(&environment, &config, cluster).await?;
+        let identity = DataDirectoryIdentity::open(&*environment.disk)?;
+        let handshake = || {
+            let context = HandshakeContext::new(environment.supported_versions)
+                .with_identity(identity.incarnation())
+                .with_restore_origin(read_restore_origin(&*environment.disk)?);
+            given_up::load(&*environment.disk, &context).map(|()| context)
+        };
+        let peer_versions = handshake()?;
+        let log_writer =
+            log::open_or_repair(&environment, &config, (cluster, &security), handshake()?).await?;
+        recovery::install_recovered_groups(&environment, &config, &log_writer).await?;
         let (log_failure, disk_space) = (log_writer.failed(), log_writer.disk_space().clone());
-        let records = Arc::new(DiskIdentityRecords::new(
-            DataDirectoryIdentity::open(&*environment.disk)?,
-            log_writer.witness(),
-        ));
-        let peer_versions = HandshakeContext::new(environment.supported_versions)
-            .with_identity(records.incarnation())
-            .with_restore_origin(read_restore_origin(&*environment.disk)?)
-            .with_disk_history(records.clone());
+        let records = Arc::new(DiskIdentityRecords::new(identity, log_writer.witness()));
+        let peer_versions = peer_versions.with_disk_history(records.clone());
         let peer_connections =
             LinkPool::with_transport(environment.peer_transport.clone(), cluster, node_id, security.clone())
                 .with_handshake_context(peer_versions.clone());
         let (machine, cluster_directory_updates) =
             DirectoryMachine::open(environment.disk.clone(), Path::new(directory::DIRECTORY_STATE_DIR))?;
-        if let Some(reason) =
-            release_too_old_reason(environment.supported_versions, &cluster_directory_updates.borrow())
-        {
+        let stored_directory = cluster_directory_updates.borrow().clone();
+        if let Some(reason) = release_too_old_reason(environment.supported_versions, &stored_directory) {
             return Err(NodeError::DataDirectory(reason));
         }
         let router = ShardRouter::with_timing(
@@ -161,10 +165,11 @@ impl Node {
         let (stale_tx, stale_disk_reason) = watch::channel(None);
         let (peer_connections, executor) =
             (builder.peer_connections.clone(), builder.environment.executor.clone());
+        let peers = log::store_peers(router.clone(), cluster_directory_updates.clone(), stored_directory);
         let stale_disks =
             stale_disk::watch_for_stale_disks(records, executor, peer_connections, router, stale_tx);
-        let mut loops = builder.periodic_tasks(&context, gateway.clone());
-        loops.extend([certificates.boxed(), stale_disks.boxed(), sites.boxed()]);
+        let mut loops = builder.periodic_tasks(&context, gateway.clone(), cluster);
+        loops.extend([certificates.boxed(), stale_disks.boxed(), sites.boxed(), peers.boxed()]);
         // Unlike `join!`, this polls only the loops whose timers have fired.
         let background_tasks =
             tokio::spawn(loops.into_iter().collect::<FuturesUnordered<_>>().collect::<()>());
@@ -282,9 +287,16 @@ impl Node {
 impl ShardStarter {
     /// Returns the loops for reconciliation, archiving, monitoring, catch-up and the upgrade. Metrics history,
     /// customer catch-up and the check of backups run only on a node with a client listener.
-    fn periodic_tasks(&self, context: &Arc<NodeContext>, gateway: Gateway) -> Vec<BoxFuture<'static, ()>> {
+    fn periodic_tasks(
+        &self,
+        context: &Arc<NodeContext>,
+        gateway: Gateway,
+        cluster: ClusterId,
+    ) -> Vec<BoxFuture<'static, ()>> {
         let (router, config) = (&self.router, &self.config);
         let day_end_payments = after_upgrade(router, gateway.clone().resume_day_end_payments());
+        let backups = after_upgrade(router, backup::run_schedule(context.clone(), gateway.clone()));
+        let links = self.peer_connections.handshake_context().clone();
         let prepare_day_end_chunks: reconciler::PrepareDayEndChunks =
             Box::new(move |groups, through, timeout| {
                 let (gateway, call) = (gateway.clone(), CallContext::with_timeout(Some(timeout), false));
@@ -312,6 +324,9 @@ impl ShardStarter {
                 .boxed(),
             failed_commands::report_failed_commands(context.clone()).boxed(),
             upgrade::run(context.clone()).boxed(),
+            recovery::finish_recovery(context.clone()).boxed(),
+            given_up::watch_archive(self.environment.clone(), links, cluster.0, config.node_id()).boxed(),
+            backups,
         ];
         if self.environment.client_listener_mode == ClientListenerMode::Network {
             loops.push(last_hour::run_activity_sampler(context.clone()).boxed());
@@ -386,21 +401,6 @@ fn reject_partial_restore(environment: &NodeEnvironment) -> Result<(), NodeError
     Ok(())
 }
 
-/// Opens the node's log and recovers the entries of all its groups.
-async fn open_log(
-    environment: &NodeEnvironment,
-    config: &Config,
-    cluster: ClusterId,
-) -> Result<LogWriter, NodeError> {
-    let (disk, executor, own) = (environment.disk.clone(), environment.executor.clone(), config.clone());
-    let open = move || fen_node::write_ahead_log::open(&executor, disk, &own, cluster);
-    let log_writer = environment.executor.run_blocking(open).await??;
-    Ok(match &config.archive {
-        Some(archive) => log_writer.with_retention(archive.unarchived_log_mb_max << 20),
-        None => log_writer,
-    })
-}
-
 /// Builds the context that the node's listeners and background tasks share.
 fn build_node_context(
     builder: &ShardStarter,
@@ -426,6 +426,7 @@ fn build_node_context(
         console_logins: Arc::default(),
         console_url: OnceLock::new(),
         customer_record_state: customers::NodeCustomerRecordState::new(&builder.config, &builder.environment),
+        recovery: recovery::NodeRecovery::new(&builder.config, &builder.environment),
         files: NodeFiles::new(&builder.config, &builder.environment),
         payment_files_dir: builder.config.data_dir.join("batches"),
         replay_bytes_max: builder.config.limits.checkpoint_after_log_mb << 20,

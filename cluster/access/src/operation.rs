@@ -152,6 +152,8 @@ macro_rules! all_operations {
             Diagnose "diagnose" OperateCluster Never,
             /// Adds, replaces, removes or moves nodes, replicas and shards.
             ChangeMembers "change_members" OperateCluster Always,
+            /// Recovers the groups that have lost their quorum. Proposals cannot be stored without the cluster directory.
+            RecoverCluster "recover_cluster" OperateCluster Never,
             /// Fails over to a standby site, or fences a site. The cluster directory itself requires two
             /// people.
             SwitchSites "switch_sites" OperateCluster Never,

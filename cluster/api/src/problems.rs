@@ -245,7 +245,7 @@ fn cannot_commit_problem(status: &ClusterStatus, group: &wire::RaftGroupStatus) 
         "its customers cannot pay"
     };
     let remedy = "start the unresponsive nodes and free space on full disks; a quorum of voters must be running \
-         and able to reach each other; if their disks are lost: ops/runbooks/LostShard.md";
+         and able to reach each other; if their disks are lost: ops/runbooks/Recovery.md";
     let reason = match probes.first() {
         Some(_) if probes.iter().any(|probes| probes.fault.is_empty()) => return None,
         Some(first) => first.fault.clone(),

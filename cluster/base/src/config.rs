@@ -38,6 +38,12 @@
 //! every_seconds = 10                   # the maximum interval between files under load, and so the data loss if the site fails
 //! log_mb_max = 2048                    # log retained per shard while the archive is unavailable; each entry counts 4 KiB extra
 //!
+//! [backup]                             # optional: the cluster takes backups itself; the same on all nodes
+//! directory = "/backup/fen"            # shared by all nodes, or an s3:// URL
+//! every_hours = 24
+//! keep_days = 30                       # how far back every point in time stays restorable
+//! trial_every_days = 7                 # the interval between trial restores
+//!
 //! [advertise]                          # optional: the external addresses, if they differ from the listen addresses; host names are allowed
 //! peer = "node-1.bank.example:7101"
 //! client = "node-1.bank.example:7001"
@@ -61,9 +67,11 @@
 //! election_ms_max = 130
 //! ```
 
+mod backup;
 mod balancer;
 mod tokens;
 
+pub use backup::BackupConfig;
 pub use balancer::BalancerConfig;
 pub use tokens::TokensConfig;
 
@@ -135,6 +143,9 @@ pub struct Config {
     /// The log archive, if enabled.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub archive: Option<ArchiveConfig>,
+    /// Scheduled backups, if enabled.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub backup: Option<BackupConfig>,
     /// Audit trail retention.
     #[serde(default, skip_serializing_if = "is_default")]
     pub audit: AuditConfig,
@@ -394,6 +405,7 @@ impl Config {
             ("zone, balancer", self.zone != other.zone || self.balancer != other.balancer),
             ("tempo", self.raft_timing != other.raft_timing),
             ("archive", self.archive != other.archive),
+            ("backup", self.backup != other.backup),
             ("security.backup_key", self.backup_key_path() != other.backup_key_path()),
         ];
         sections.into_iter().filter(|(_, differs)| *differs).map(|(name, _)| name).collect()
@@ -424,6 +436,9 @@ impl Config {
         }
         if let Some(archive) = &mut config.archive {
             archive.directory = fen_objects::resolve_location(dir, &archive.directory);
+        }
+        if let Some(backup) = &mut config.backup {
+            backup.directory = fen_objects::resolve_location(dir, &backup.directory);
         }
         if let Some(tokens) = &mut config.security.tokens {
             tokens.resolve_paths(dir);

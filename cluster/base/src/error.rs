@@ -215,6 +215,9 @@ pub enum NodeError {
     /// The data directory is a stale copy that lacks writes the node has acknowledged.
     #[error("{0}")]
     StaleDisk(String),
+    /// The write-ahead log is corrupt, and the peers cannot replace it.
+    #[error("{0}")]
+    CorruptLog(String),
     /// The write-ahead log cannot be used.
     #[error("log: {0}")]
     WriteAheadLog(#[from] WalError),

@@ -217,6 +217,7 @@ impl LocalClusterLayout {
             audit: AuditConfig::default(),
             ids_unique_per_shard: false,
             zone: None,
+            backup: None,
             balancer: BalancerConfig::default(),
         })
     }

@@ -87,6 +87,8 @@ tagged_enum! {
         /// A read served by this replica once it has caught up with the leader's state at request time. The
         /// response is the same as for [`PeerRequest::Read`].
         FollowerRead(query: ShardQuery) = 23,
+        /// A request about the receiving node's replicas or backups; see `node/backup/peers.rs`.
+        Recovery(request: Bytes) = 24,
     }
 }
 

@@ -1,7 +1,6 @@
 //! Takes a consistent snapshot of all shards; `shard/snapshot.rs` explains why it is consistent. Before it is
 //! returned, the shards' parts are cross-checked (`cut.rs`), and an inconsistent snapshot is retaken.
 
-use super::clearing_check::{self, ClearingImbalances, ConsistentCutsByShard, find_imbalances};
 use super::placement::shard_ids;
 use super::{CallContext, Gateway, malformed_response};
 use fen_api::ErrorCause;
@@ -13,6 +12,9 @@ use fen_node::backup::PersonalDataRequest;
 use fen_node::directory::DirectoryBackup;
 use fen_node::router::RoutedResponse;
 use fen_raft::GroupId;
+use fen_shard::snapshot::balance::{
+    ClearingImbalances, ConsistentCutsByShard, describe_imbalances, find_imbalances,
+};
 use futures_util::future::join_all;
 use std::time::Duration;
 use tokio::runtime::Handle;
@@ -134,7 +136,7 @@ impl Gateway {
         if fen_raft::mutations::is_injected(fen_raft::mutations::InjectableBug::InconsistentBackup) {
             return Ok(reply);
         }
-        let findings = clearing_check::describe_imbalances(&imbalance);
+        let findings = describe_imbalances(&imbalance);
         if !findings.is_empty() && previous_imbalance.as_ref() != Some(&imbalance) {
             *previous_imbalance = Some(imbalance);
             return Err(ServeError::internal(format!(

@@ -101,6 +101,7 @@ fn classify_grpc(call: &str) -> CallAccess {
         "Cluster/Init" => Op::Found,
         "Cluster/TransferLeader" => Op::TransferLeader,
         "Cluster/Restart" => Op::Restart,
+        "Cluster/Recover" => Op::RecoverCluster,
         "Cluster/Promote" | "Cluster/Fence" => Op::SwitchSites,
         "Cluster/Verify" | "Cluster/VerifyLoans" | "Cluster/VerifyReferences" => Op::Verify,
         "Cluster/Archive" | "Cluster/ArchiveTo" => Op::Archive,

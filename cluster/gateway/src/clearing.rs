@@ -5,7 +5,6 @@
 //! their states at that cut are compared. Payments continue. Each clearing account's running total is cached,
 //! so the check does not slow down as history grows.
 
-use super::clearing_check::AppliedCrossShardSteps;
 use super::scatter::decode_by_shard;
 use super::{CallContext, Gateway};
 use fen_api::findings::{Finding, FindingCode};
@@ -16,6 +15,7 @@ use fen_base::peer_request::{self, ShardQuery};
 use fen_book::clearing::{Step, step_id};
 use fen_book::{Amount, EVENTS_MAX, TransferFlags, TransferId};
 use fen_raft::GroupId;
+use fen_shard::snapshot::balance::AppliedCrossShardSteps;
 use fen_shard::tally::{SettledTransferChecksum, clearing_account_shards};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

@@ -2,6 +2,7 @@
 
 use super::grpc_service::{RpcReply, accept};
 use super::{CALL_TIMEOUT_MAX, CallContext, Gateway, current_principal, to_grpc_status};
+use fen_access::Operation;
 use fen_access::Principal;
 use fen_access::principal::PrincipalKind;
 use fen_api::cluster_status::group_display_name;
@@ -13,6 +14,7 @@ use fen_base::config::Config;
 use fen_base::error::ServeError;
 use fen_base::peer_request::ShardQuery;
 use fen_net::NodeId;
+use fen_node::backup::recovery::{RecoveryRequest, RecoveryState};
 use fen_node::directory::command_content::CommandContent;
 use fen_node::directory::{BalancerChange, DirectoryChange, NodeEntry, SplitChange};
 use fen_node::member_check::MemberCheckError;
@@ -264,13 +266,15 @@ impl Cluster for Gateway {
         &self,
         request: Request<wire::BackupCompletedRequest>,
     ) -> RpcReply<wire::BackupCompletedReply> {
-        let backup = request.into_inner();
-        let is_checked = backup.is_checked;
+        let backup = wire::BackupCompletedRequest { trial_restore: None, ..request.into_inner() };
         self.node_context.record_backup(backup).await.map_err(to_grpc_status)?;
-        if let Some(audit) = self.node_context.access_control.audit().filter(|_| is_checked) {
-            audit.complete_backup();
-        }
         Ok(Response::new(wire::BackupCompletedReply {}))
+    }
+
+    async fn recover(&self, request: Request<wire::RecoverRequest>) -> RpcReply<wire::RecoverReply> {
+        self.check_is_member()?;
+        let (message, call) = accept(request);
+        call.respond(self.advance_recovery(&message.json).map(|json| wire::RecoverReply { json }))
     }
 }
 
@@ -338,17 +342,39 @@ impl Gateway {
         }
     }
 
+    fn check_can_restart(&self) -> Result<(), ServeError> {
+        let Some(Err(error)) = self.node_context.config_file.get().map(|file| Config::read(file)) else {
+            return Ok(());
+        };
+        Err(ServeError::conflict(format!(
+            "node {} was not restarted because its configuration cannot be read; if the \
+             configuration requires a newer release, restart the node manually: {error}",
+            self.node_context.node_id.0
+        )))
+    }
+
+    /// Starts a recovery or its plan, or returns its state.
+    fn advance_recovery(&self, json: &str) -> Result<String, ServeError> {
+        let request: RecoveryRequest = serde_json::from_str(json).map_err(ServeError::invalid_input)?;
+        if request.is_confirmed {
+            self.check_can_restart()?;
+            Self::set_audit_subject(|| format!("a recovery gives up nodes {:?}", request.lost_nodes));
+        }
+        let mut state = self.node_context.recover(request);
+        if let RecoveryState::Finished(report) = &mut state {
+            report
+                .transfers
+                .take_if(|transfers| !transfers.is_empty() && !self.caller_may(Operation::ReadFeed));
+        }
+        serde_json::to_string(&state).map_err(ServeError::internal)
+    }
+
     fn request_restart(&self, node: u64) -> Result<(), ServeError> {
         if node != self.node_context.node_id.0 {
             let reason = format!("this is {}, not node {node}", self.node_context.node_id);
             return Err(ServeError::invalid(ErrorCause::for_field_path("node"), reason));
         }
-        if let Some(Err(error)) = self.node_context.config_file.get().map(|file| Config::read(file)) {
-            return Err(ServeError::conflict(format!(
-                "node {node} was not restarted because its configuration cannot be read; if the \
-                 configuration requires a newer release, restart the node manually: {error}"
-            )));
-        }
+        self.check_can_restart()?;
         self.record_operator_action(&format!("node {node} is restarting"));
         self.node_context.restart_requested.notify_one();
         Ok(())
@@ -433,6 +459,7 @@ impl Gateway {
             | DirectoryChange::SplitDone { .. }
             | DirectoryChange::DepartingReplicasRemoved { .. }
             | DirectoryChange::NodeRemovalCompleted { .. }
+            | DirectoryChange::Recover { .. }
             | DirectoryChange::RecordDataDirectoryId { .. }
             | DirectoryChange::PutProduct(_)
             | DirectoryChange::ProductsRegistered { .. }

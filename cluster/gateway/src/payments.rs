@@ -167,7 +167,7 @@ impl Gateway {
     }
 
     /// Returns whether the caller's grants allow an operation, without recording it in the audit stream.
-    fn caller_may(&self, operation: Operation) -> bool {
+    pub(crate) fn caller_may(&self, operation: Operation) -> bool {
         let access = &self.directory().access_control;
         !access.are_grants_enforced() || access.authorize(current_principal().as_ref(), operation).is_ok()
     }

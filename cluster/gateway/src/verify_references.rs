@@ -134,7 +134,7 @@ impl Gateway {
                 )),
                 SecurityDifferenceKind::PaymentOutstanding(amount) => reply.notes.push(format!(
                     "{loan}: account {party} owes {amount} minor units to the product's clearing account, because a shard \
-                     has lost commands (runbook LostShard)"
+                     has lost commands (runbook Recovery)"
                 )),
             }
         }

@@ -296,6 +296,7 @@ impl Dialler {
                         let end_reason = tokio::select! {
                             end_reason = self.run_connection(pipe, first, &mut frames) => end_reason,
                             error = security::wait_for_revocation(peer.as_ref()) => error.to_string(),
+                            error = self.peer_versions.wait_until_given_up(self.hello.to) => error.to_string(),
                         };
                         tracing::debug!(peer = %self.address, stream_kind = ?self.hello.stream_kind, end = end_reason, "connection ended");
                     }

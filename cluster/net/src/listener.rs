@@ -209,6 +209,7 @@ async fn handle_connection(
     tokio::select! {
         result = exchange_frames(connection, hello.stream_kind, queued, &mut *session) => result,
         error = security::wait_for_revocation(caller.as_ref()) => Err(error),
+        error = versions.wait_until_given_up(hello.from) => Err(error),
     }
 }
 

@@ -14,6 +14,7 @@ use crate::stale_disk::{DiskHistory, DiskStateHelloTrailer, LocalDisk, StaleDisk
 use crate::{NetError, NodeId};
 use fen_primitives::layout;
 use parking_lot::Mutex;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU16, Ordering};
 use tokio::sync::watch;
@@ -66,6 +67,7 @@ pub struct HandshakeContext {
     local_disk_state: LocalDisk,
     restore_origin: RestoreOrigin,
     known_peers: Arc<Mutex<KnownPeers>>,
+    given_up_nodes: watch::Sender<BTreeSet<u64>>,
 }
 
 impl Default for HandshakeContext {
@@ -85,6 +87,7 @@ impl HandshakeContext {
             local_disk_state,
             restore_origin: RestoreOrigin::default(),
             known_peers,
+            given_up_nodes: watch::Sender::default(),
         }
     }
 
@@ -235,9 +238,28 @@ impl HandshakeContext {
         self.known_peers.lock().forget_start_id(node);
     }
 
-    /// Rejects a peer that was replaced or removed, has a different data directory than before, or is a second
-    /// instance of a running node.
+    /// Sets the nodes that a recovery has given up. Their connections are closed, and they stop when they connect again.
+    pub fn set_given_up_nodes(&self, nodes: BTreeSet<u64>) {
+        self.given_up_nodes.send_replace(nodes);
+    }
+
+    /// Stops this node, because a recovery has given it up.
+    pub fn mark_given_up(&self, local: NodeId) {
+        self.local_disk_state.mark_stale(StaleDiskError::GivenUp(local));
+    }
+
+    /// Waits until a peer is given up, and returns the error that ends its connections.
+    pub(crate) async fn wait_until_given_up(&self, peer: NodeId) -> NetError {
+        drop(self.given_up_nodes.subscribe().wait_for(|nodes| nodes.contains(&peer.0)).await);
+        NetError::SecurityCheckFailed(StaleDiskError::GivenUp(peer).to_string())
+    }
+
+    /// Rejects a peer that was given up, replaced or removed, has a different data directory than before, or is a
+    /// second instance of a running node.
     pub(crate) fn admit(&self, node: NodeId, identity: Incarnation) -> Result<(), HelloRejection> {
+        if self.given_up_nodes.borrow().contains(&node.0) {
+            return Err(HelloRejection::new(RejectionKind::StaleCaller, StaleDiskError::GivenUp(node)));
+        }
         self.known_peers.lock().admit(node, identity)
     }
 

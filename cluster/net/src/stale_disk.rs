@@ -94,6 +94,12 @@ pub enum StaleDiskError {
     /// The node's own hello declares that its disk is stale.
     #[error("{}", stale_disk_message(*.0, "a peer has reported this to it"))]
     DeclaredByNodeItself(NodeId),
+    /// The cluster has continued without the node's replicas.
+    #[error(
+        "a recovery has given up {0}, and the cluster has continued without its replicas. Never start it again. To use \
+         its machine, give it a new node id and an empty data directory, then run fen cluster add-node"
+    )]
+    GivenUp(NodeId),
     /// A peer rejected a hello because of a stale disk.
     #[error("{reason}")]
     HelloRejected {

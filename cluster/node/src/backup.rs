@@ -6,6 +6,7 @@
 //! pages/<2 hex>/<hash>                     64 KiB pages of checkpoints
 //! segments/<number>-<hash>.seg             sealed journal segments, as stored on the nodes
 //! personal/<day>/<hash>                    keys, texts and audit trails: `personal_data.rs`
+//! <kind>-<expiry>-<16 hex>.lock            exists while a backup or a deletion runs: `retention.rs`
 //! DAMAGED                                  lists corrupt files, while there are any: `scrub.rs`
 //! ```
 //! **Invariants.** Every file is named by the hash of its contents and is written atomically. A second backup
@@ -14,17 +15,22 @@
 //!
 //! With the archived logs, a backup can be rolled forward to any later point in time; see `point_in_time.rs`.
 //!
-//! `shard/snapshot.rs` explains why a backup is consistent across all shards. Deliberately not implemented:
-//! pruning the ledger data of old backups and copying backups off site; see
-//! `ops/runbooks/Backup.md`. With a key, everything except the `.json` is encrypted; see `keys.rs`. The tests
+//! `shard/snapshot.rs` explains why a backup is consistent across all shards. `schedule.rs` takes them
+//! regularly, and `recovery.rs` uses them for the groups that have lost their quorum. With a key, everything except the `.json` is encrypted; see `keys.rs`. The tests
 //! are in `tests/backup.rs` and `tests/backup/restore.rs`.
 
 mod fetch;
+pub mod given_up;
+mod history;
+mod log_repair;
+mod peers;
 mod personal_data;
 mod point_in_time;
+pub mod recovery;
 mod restore;
+mod retention;
+mod schedule;
 mod scrub;
-mod shard_recovery;
 mod source;
 mod span;
 mod splits;
@@ -35,13 +41,14 @@ mod tests;
 pub use fen_encryption::Keys;
 use fen_encryption::keys;
 pub use fetch::{BackupOutcome, take_and_verify_backup, take_backup};
+pub use log_repair::{is_log_being_repaired, repair_log};
 pub use personal_data::PersonalDataRequest;
 pub use point_in_time::{InvalidTimestamp, RestorePoint};
 pub use restore::read_restore_origin;
 pub use restore::{
     RestoreOutcome, is_partially_restored, restore, restore_standby, restore_to_point_in_time,
 };
-pub use shard_recovery::{RecoveredShard, RecoveredTransfer, ShardRecoveryRequest, recover_shard};
+pub use schedule::run_schedule;
 pub use source::SnapshotSource;
 pub use span::{RestorableSpan, find_restorable_span};
 
@@ -49,6 +56,7 @@ use data_encoding::HEXLOWER;
 use fen_api::ClientError;
 use fen_base::config::Config;
 use fen_shard::snapshot::SnapshotContents;
+use fen_shard::{CHECKPOINT_TIME_PAGE, decode_latest_log_time};
 use fen_store::disk::Disk;
 use scrub::VerificationScope;
 use serde::{Deserialize, Serialize};
@@ -79,9 +87,6 @@ pub enum BackupError {
     /// The request cannot be carried out. The message gives the remedy.
     #[error("{0}")]
     InvalidRequest(String),
-    /// A log in the archive ends before the target time. It may only be late.
-    #[error("{0}")]
-    LogIncomplete(String),
     /// The cluster is not responding.
     #[error(transparent)]
     Client(#[from] ClientError),
@@ -390,12 +395,21 @@ impl BackupDirectory {
     ) -> Result<String, BackupError> {
         let text = serde_json::to_vec_pretty(manifest)
             .map_err(|error| BackupError::InvalidRequest(error.to_string()))?;
-        // Include milliseconds: a small cluster is backed up within a second, and the names alone determine
-        // the order.
-        let time = snapshot_time.strftime("%Y-%m-%dT%H-%M-%S%.3fZ");
-        let name = format!("{time}-{}.json", &sha256_hex(&text)[..16]);
+        let name = format!("{}-{}.json", Self::name_prefix(snapshot_time), &sha256_hex(&text)[..16]);
         self.storage.write(&self.path.join(&name), &text)?;
         Ok(name)
+    }
+
+    /// Returns how a backup's name starts. It has milliseconds, because a small cluster is backed up within a second, and
+    /// the names alone determine the order.
+    fn name_prefix(snapshot_time: jiff::Timestamp) -> String {
+        snapshot_time.strftime("%Y-%m-%dT%H-%M-%S%.3fZ").to_string()
+    }
+
+    /// Returns the latest log time in a shard's snapshot, or zero if it records none.
+    fn read_log_time(&self, contents: &SnapshotContents) -> Result<u64, BackupError> {
+        let page = contents.pages.iter().find(|page| page.id == CHECKPOINT_TIME_PAGE);
+        page.map_or(Ok(0), |page| Ok(decode_latest_log_time(&self.read(&self.page_path(page.hash))?)))
     }
 
     /// Lists the existing backups, oldest first.

@@ -25,6 +25,7 @@ mod machine;
 mod membership;
 mod node_removal;
 pub(crate) mod placement;
+mod recovery;
 mod shard_split;
 mod site;
 mod skipped;
@@ -35,6 +36,7 @@ pub use change::DirectoryChange;
 pub(crate) use followed_split::{SHARD_COPY_LOG_INDEX, SplitEvent};
 pub use grant_requests::GrantRequest;
 pub use machine::DirectoryMachine;
+pub(crate) use machine::install_directory_state;
 pub use machine::{
     DIRECTORY_STATE_DIR, DirectoryBackup, IDLE_ENTRY_TAG, idle_entry_batch, log_time_of,
     registry_batch_with_log_time, registry_batch_with_requester,

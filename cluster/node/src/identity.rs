@@ -100,6 +100,11 @@ impl DataDirectoryIdentity {
         Ok(identity)
     }
 
+    /// Returns the ids of the data directory and of this start.
+    pub fn incarnation(&self) -> Incarnation {
+        self.incarnation
+    }
+
     /// Persists the latest starts of peers.
     pub(crate) fn write_peer_starts(&mut self, peers: BTreeMap<u64, NodeStart>) -> io::Result<()> {
         let fields = peers.iter().rev().flat_map(|(node, peer_start)| {

@@ -8,7 +8,7 @@
 //! | `reconciler` | applies the directory's desired state: replicas, products, day-ends, shard splits; balances replicas and leaders |
 //! | `founding`, `zone` | appoints a cluster's first administrator; records this node's zone in the directory |
 //! | `repair`, `indexes` | replaces corrupt history from another replica; feeds secondary indexes |
-//! | [`backup`], `log_archive` | backup and restore; continuous archiving of all logs |
+//! | [`backup`], `log_archive` | backups, restores and recoveries; continuous archiving of all logs |
 //! | `restorable`, `rolling_scrub` | checks the last backup and the log archive, and fills the archive's gaps |
 //! | `standby` | replicates another site's log archive, performs failover, and fences the old primary |
 //! | `customers` | customer records: their keys, and the requests to their shards |
@@ -113,6 +113,8 @@ pub struct NodeContext {
     pub console_url: OnceLock<String>,
     /// The keys and indexes of customer records.
     pub customer_record_state: NodeCustomerRecordState,
+    /// Recovers groups that have lost their quorum.
+    pub recovery: backup::recovery::NodeRecovery,
     /// The node's own files that a backup copies.
     pub files: files::NodeFiles,
     /// The directory for payment files that are submitted in the console.

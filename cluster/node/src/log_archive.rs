@@ -5,7 +5,7 @@
 //!     <shelf>/<first>-<last>.log   log ranges, see `fen_store::log_archive`
 //!     reached                      how far the archive is known to be complete
 //!     diverged                     written when the group's log stops matching the archive, see `continuity.rs`
-//!     recovered-before-<shard>     written while several shards are lost, see `backup/shard_recovery/other_losses.rs`
+//!     GIVEN_UP                     for the directory group only: see `backup/given_up.rs`
 //!     interval                     for the directory group only: `every_seconds`
 //!     catalogue                    the ranges in full <shelf> directories; rebuilt if missing
 //! ```
@@ -21,8 +21,7 @@
 //!
 //! `fen_objects` encrypts the files and stores them in a directory or a bucket.
 //!
-//! Deliberately not implemented: automatic removal of old files. `fen cluster archive` reports
-//! which files are older than every backup.
+//! `backup/retention.rs` and `fen cluster archive --remove` delete the files that are older than every backup.
 
 mod archiver;
 mod boundaries;
@@ -36,7 +35,7 @@ mod merging;
 pub(crate) use archiver::ArchiveCheck;
 pub use archiver::{ArchiveStatus, LogArchiver};
 pub(crate) use catalogue::{ArchivePosition, LogArchiveCatalogue, range_file_path};
-pub(crate) use chain::VerifiedLogChain;
+pub(crate) use chain::{HashLinkedEntries, VerifiedLogChain};
 pub(crate) use continuity::has_diverged;
 pub(crate) use file_ops::{list_directory, read_file};
 pub(crate) use interval::read_archive_interval;

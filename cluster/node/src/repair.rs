@@ -4,8 +4,7 @@
 //! archived history could fill the data disk.
 //!
 //! The Raft log is not modified: it holds this node's votes and entries, and a snapshot contains only what a
-//! quorum has applied. A repaired replica can therefore keep voting. A corrupt log cannot be repaired this
-//! way; such a node is replaced under a new id.
+//! quorum has applied. A repaired replica can therefore keep voting. `backup/log_repair.rs` repairs a corrupt log.
 //!
 //! **Invariants.** A segment from a peer is accepted only if its hash is the one that this replica agreed on.
 //! A snapshot is accepted only if all its pages and segments verify and it reaches the start of this
@@ -17,7 +16,7 @@ pub(super) mod remote_snapshot;
 use crate::router::ShardRouter;
 use crate::router::backoff::RetryBackoff;
 use crate::wait_log::WaitLog;
-use bytes::Buf;
+use bytes::{Buf, Bytes};
 use fen_api::wire;
 use fen_base::error::ServeError;
 use fen_base::peer_request::ShardQuery;
@@ -450,6 +449,21 @@ impl SnapshotFetcher<'_> {
             self.fetch_from_any_replica(source, to, &replicas, at_least, Arc::new(existing)).await?;
         self.install_snapshot(to, state_snapshot, shard_dir, journal, Some(start)).await?;
         Ok(from)
+    }
+
+    /// Copies one replica's current checkpoint into an empty directory, and returns that directory.
+    pub(crate) async fn copy_checkpoint_from(
+        &self,
+        replica: NodeId,
+        group: GroupId,
+        target: ShardDir,
+    ) -> io::Result<ShardDir> {
+        let snapshot = self.fetch_state_snapshot(replica, group, group, 0, Arc::new(Bytes::new())).await?;
+        let unpack = move || {
+            install::unpack_snapshot(&*snapshot, &target, &target.open_journal()?, None).map(|()| target)
+        };
+        let target = self.executor.run_blocking(unpack).await.flatten()?;
+        self.snapshot_inbox.clear(group).await.map(|()| target)
     }
 
     /// Fetches the snapshot from the first replica that can provide it.

@@ -44,6 +44,7 @@ pub(crate) struct Restorability {
     /// Held while a backup is recorded.
     recording: tokio::sync::Mutex<()>,
     backup_recorded: Notify,
+    schedule_fault: Mutex<String>,
 }
 
 #[derive(Default)]
@@ -74,11 +75,13 @@ impl Restorability {
         }
     }
 
-    async fn store_backup(&self, backup: wire::BackupCompletedRequest) -> Result<(), ServeError> {
+    async fn store_backup(&self, mut backup: wire::BackupCompletedRequest) -> Result<(), ServeError> {
         let _recording = self.recording.lock().await;
         if self.findings.lock().backup.as_ref().is_some_and(|last| last.at_ms > backup.at_ms) {
             return Ok(());
         }
+        let earlier_trial = self.findings.lock().backup.as_ref().and_then(|last| last.trial_restore.clone());
+        backup.trial_restore = backup.trial_restore.or(earlier_trial);
         let text = HEXLOWER.encode(&backup.encode_to_vec());
         {
             let mut findings = self.findings.lock();
@@ -98,12 +101,25 @@ impl NodeContext {
     /// Records a backup, against which the log archive is checked from now on.
     pub async fn record_backup(&self, backup: wire::BackupCompletedRequest) -> Result<(), ServeError> {
         let state = &self.health_probe.restorability;
+        if let Some(audit) = self.access_control.audit().filter(|_| backup.is_checked) {
+            audit.complete_backup();
+        }
         // The storage may hang, so the backup is first recorded as unreadable.
         state
             .store_backup(wire::BackupCompletedRequest { manifest: String::new(), ..backup.clone() })
             .await?;
         let is_readable = self.read_backup_files(&backup, BackupDirectory::check_readable).await;
         if is_readable.is_ok() { state.store_backup(backup).await } else { Ok(()) }
+    }
+
+    /// Returns the directory of the last backup, if this node could read it.
+    pub(crate) fn last_backup_directory(&self) -> Option<PathBuf> {
+        let findings = self.health_probe.restorability.findings.lock();
+        Some(PathBuf::from(findings.backup.as_ref()?.manifest.rsplit_once('/')?.0))
+    }
+
+    pub(crate) fn set_backup_schedule_fault(&self, fault: String) {
+        *self.health_probe.restorability.schedule_fault.lock() = fault;
     }
 
     /// Calls `read` on a blocking thread, with a backup's directory and its name there.
@@ -120,7 +136,7 @@ impl NodeContext {
             let keys = fen_objects::load_backup_key(key_file.as_deref()).map_err(|error| invalid(&error))?;
             read(&BackupDirectory::from(Path::new(directory)).with_encryption_keys(keys), name)
         };
-        spawn_blocking(job).await.map_err(|error| invalid(&error))?
+        self.recovery.run_blocking(job).await
     }
 
     /// Returns a health reply with only the fields that describe the backup and the archive.
@@ -145,6 +161,12 @@ impl NodeContext {
             checks_backup: backup.is_some_and(|backup| !backup.manifest.is_empty()),
             backup_fault: findings.backup_fault.clone(),
             archives: logs.chain(keys).collect(),
+            backup_every_hours: self
+                .recovery
+                .backup_schedule()
+                .map_or(0, |schedule| schedule.every_hours.get().into()),
+            backup_schedule_fault: self.health_probe.restorability.schedule_fault.lock().clone(),
+            trial_restore: backup.and_then(|backup| backup.trial_restore.clone()),
             ..Default::default()
         }
     }
@@ -223,22 +245,28 @@ fn log_health(
     }
 }
 
+async fn check_round(context: &NodeContext, scrub: &Arc<Mutex<RollingScrub<PathBuf>>>) {
+    let (state, replicas) = (&context.health_probe.restorability, context.shard_router.replicas());
+    let backup = state.findings.lock().backup.clone();
+    state.findings.lock().archives.retain(|group, _| replicas.iter().any(|replica| replica.id().0 == *group));
+    let mut archives = Vec::new();
+    for replica in &replicas {
+        archives.push(context.check_archive(backup.as_ref(), replica));
+    }
+    tokio::join!(context.check_backup(backup.as_ref(), scrub), join_all(archives));
+}
+
+/// Runs one round, for a node that does not [`run`] them.
+pub async fn check_once(context: &NodeContext) {
+    check_round(context, &Arc::default()).await;
+}
+
 /// Runs until the node stops.
 pub async fn run(context: Arc<NodeContext>) {
     let (state, scrub) = (&context.health_probe.restorability, Arc::default());
     loop {
-        let (started, replicas) = (Instant::now(), context.shard_router.replicas());
-        let backup = state.findings.lock().backup.clone();
-        state
-            .findings
-            .lock()
-            .archives
-            .retain(|group, _| replicas.iter().any(|replica| replica.id().0 == *group));
-        let mut archives = Vec::new();
-        for replica in &replicas {
-            archives.push(context.check_archive(backup.as_ref(), replica));
-        }
-        tokio::join!(context.check_backup(backup.as_ref(), &scrub), join_all(archives));
+        let started = Instant::now();
+        check_round(&context, &scrub).await;
         let pause = ROUND_PAUSE + started.elapsed() * PAUSE_PER_ROUND_TIME;
         let _elapsed = tokio::time::timeout(pause, state.backup_recorded.notified()).await;
     }

@@ -1,4 +1,4 @@
-//! Opens a node's write-ahead log, for the node itself and for offline recovery.
+//! Opens a node's write-ahead log.
 
 use fen_base::config::Config;
 use fen_net::ClusterId;
@@ -8,6 +8,8 @@ use fen_store::wal::{WalError, WalOptions};
 use std::path::Path;
 use std::sync::Arc;
 
+/// The log's directory within the node's data directory.
+pub(crate) const LOG_DIR: &str = "log";
 /// Maximum number of bytes that the log stages for one write.
 const LOG_WRITE_BUFFER_BYTES_MAX: usize = 8 << 20;
 
@@ -26,5 +28,5 @@ pub fn open(
     let staging_bytes = usize::try_from(segment_bytes / 2)
         .map_or(LOG_WRITE_BUFFER_BYTES_MAX, |half| half.min(LOG_WRITE_BUFFER_BYTES_MAX));
     let options = WalOptions { segment_bytes, staging_bytes, ..WalOptions::new(identity) };
-    LogWriter::open(executor, disk, Path::new("log"), &options, config.limits.log_cache_mb << 20)
+    LogWriter::open(executor, disk, Path::new(LOG_DIR), &options, config.limits.log_cache_mb << 20)
 }

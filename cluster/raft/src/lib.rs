@@ -81,7 +81,7 @@ pub use log_writer::LogWriter;
 #[cfg(not(test))]
 pub use receive::{ForwardHandler, ForwardHandlerError, GroupRegistry, forward_to_leader};
 #[cfg(not(test))]
-pub use replica::Replica;
+pub use replica::{LogExtent, Replica};
 pub use state_machine::{
     CheckpointProgress, ResponseRecipient, SnapshotMetadata, StateMachine, StateSnapshot,
     StateSnapshotContent,

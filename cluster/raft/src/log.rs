@@ -133,7 +133,7 @@ impl GroupLog {
         self.purge_through(up_to).await
     }
 
-    async fn purge_through(&self, up_to: LogPosition) -> io::Result<()> {
+    pub(crate) async fn purge_through(&self, up_to: LogPosition) -> io::Result<()> {
         let has_new_terms = {
             let mut state = self.in_memory_tail.lock_state();
             let term_before = state.purged_term();
@@ -174,7 +174,7 @@ impl GroupLog {
     }
 }
 
-pub(crate) fn load_entry(reader: &WalReader, content: EntryContent) -> io::Result<RaftEntry> {
+fn load_entry(reader: &WalReader, content: EntryContent) -> io::Result<RaftEntry> {
     match content {
         EntryContent::Cached { log_position: place, kind, timestamp, body } => {
             codec::from_stored_entry(place.log_id(), kind, timestamp, body)

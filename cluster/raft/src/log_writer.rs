@@ -18,14 +18,16 @@ use crate::log_usage::LogUsage;
 use crate::peer_logs::PeerLogProgressMap;
 use crate::tail::{LogTailState, SharedLogTail};
 use crate::term_starts::TermStartIndexes;
-use crate::types::{GroupId, LogPosition};
+use crate::types::{GroupId, LogPosition, Vote};
 use crate::witness::LocalLogsView;
 use crate::write_timer::WriteTimer;
+use fen_net::NodeId;
 use fen_store::disk::Disk;
 use fen_store::disk_space::DiskSpace;
 use fen_store::wal::{
     FramePosition, LogIndex, RecoveredFrame, SegmentNumber, Wal, WalControl, WalError, WalOptions, WalReader,
 };
+use openraft::storage::RaftLogStorage as _;
 use parking_lot::Mutex;
 use std::collections::HashMap;
 use std::io;
@@ -164,19 +166,17 @@ impl LogWriter {
         &self.idle_groups
     }
 
-    /// Returns the last purged entry of a group that is not running, and all later entries, committed or not.
-    pub fn read_stopped_group_log(
+    /// Makes the log of a group that is not running continue after a committed entry that it need not have. The node
+    /// then votes only in terms after `term`. The state machine must be restored up to that entry before the group starts.
+    pub async fn restart_stopped_group_log(
         &self,
         group: GroupId,
-    ) -> io::Result<(Option<LogPosition>, Vec<crate::CommittedEntry>)> {
-        let tail = self.group_log(group).tail();
-        let read = |content| {
-            crate::log::load_entry(&self.wal_reader, content)
-                .map(|entry| crate::CommittedEntry::from_raft_entry(&entry))
-        };
-        let entries: io::Result<_> =
-            tail.entry_contents(0, u64::MAX, usize::MAX).into_iter().map(read).collect();
-        Ok((tail.purged_and_last_positions().0, entries?))
+        after: LogPosition,
+        (term, leader): (u64, NodeId),
+    ) -> io::Result<()> {
+        let mut log = self.group_log(group);
+        log.save_vote(&Vote::new(term, leader.0)).await?;
+        log.purge_through(after).await
     }
 
     /// Returns the index up to which a group's log is purged, if at all. Its state machine must have applied at least

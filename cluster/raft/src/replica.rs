@@ -4,7 +4,10 @@
 //! that defines a state machine.
 
 mod disk_stall;
+mod log_extent;
 mod stop;
+
+pub use log_extent::LogExtent;
 
 use crate::adapter::StateMachineAdapter;
 use crate::clock::{self, HeartbeatTimer};

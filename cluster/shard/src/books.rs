@@ -361,6 +361,10 @@ impl ShardLedger {
                     (LedgerCommand::CrossShard(CrossShardStep::Reserve), CrossShardFacts::default());
                 self.apply_admitted_command(proposed_time_ns, command, kind::RESERVE_ON_SOURCE, body, &facts)
             }
+            ShardCommand::RecoveredAccounts => {
+                let (number, facts) = (fen_book::command::kind::CREATE_ACCOUNTS, CrossShardFacts::default());
+                self.apply_admitted_command(proposed_time_ns, LedgerCommand::Book, number, body, &facts)
+            }
             ShardCommand::SetCaller => self.apply_set_caller_command(body).map(|()| Ok(Bytes::new())),
             ShardCommand::ChangeForwardingRecords
             | ShardCommand::AdvanceBackfillStage

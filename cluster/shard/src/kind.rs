@@ -80,6 +80,8 @@ pub const CUSTOMER_RECORDS: u16 = 360;
 pub const RECOVERED_RECEIVABLE_PAYMENT: u16 = 390;
 /// Like [`RESERVE_ON_SOURCE`], for a step that a lost shard had authorised and taken. It is never logged either.
 pub const RECOVERED_RESERVATION: u16 = 391;
+/// Opens the suspense accounts of a recovered ledger. The body is that of `create_accounts`. It is never logged either.
+pub const RECOVERED_ACCOUNTS: u16 = 392;
 
 /// Returns whether a kind number is a cross-shard step.
 pub fn is_cross_shard_step_kind(number: u16) -> bool {

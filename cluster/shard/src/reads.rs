@@ -103,6 +103,7 @@ impl Proposer {
             | PeerRequest::Console(_)
             | PeerRequest::CustomerRecords(_)
             | PeerRequest::NodeFiles(_)
+            | PeerRequest::Recovery(_)
             | PeerRequest::PaymentFileCommand(_)
             | PeerRequest::ListPaymentFiles(_)
             | PeerRequest::ListStandingInstructions(_) => {

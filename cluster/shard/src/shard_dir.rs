@@ -15,7 +15,7 @@ use fen_store::checkpoint::PageStore;
 use fen_store::disk::Disk;
 use fen_store::journal::Journal;
 use std::io;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use thiserror::Error;
 
@@ -65,6 +65,11 @@ impl ShardDir {
     /// Returns the disk that all paths refer to.
     pub fn disk(&self) -> &Arc<dyn Disk> {
         &self.disk
+    }
+
+    /// Returns the directory's path on its disk.
+    pub fn path(&self) -> &Path {
+        &self.base_path
     }
 
     /// Returns an empty checkpoint directory next to the active one. The journal is shared.

@@ -26,6 +26,7 @@
 //! `proposer/snapshots.rs`, the gateway's in `gateway/backup.rs`, and the backup directory and restore in
 //! `node/backup.rs`. Tested in `tests/backup.rs` and by the simulator, which opens the backups that it takes.
 
+pub mod balance;
 mod contents;
 mod cut;
 pub mod install;

@@ -9,6 +9,7 @@ use fen_base::error::NodeError;
 use fen_coordination::cross_shard_driver::CrossShardDriver;
 use fen_lookup::Lookup;
 use fen_net::{LinkPool, NodeId};
+use fen_node::backup::recovery::has_unfinished_recovery;
 use fen_node::directory::{Directory, ShardEntry};
 use fen_node::indexes::maintain_indexes;
 use fen_node::page_scrubber::run_page_scrubber;
@@ -173,8 +174,11 @@ impl ShardStarter {
                     }
                 }
             }
-            if let Err(error) = Box::pin(self.free_space_of_departed_replicas()).await {
-                tracing::warn!(fault = %error, "cannot free the disk space of a replica that has moved away");
+            match Box::pin(self.free_space_of_departed_replicas(&fences, &index_tasks)).await {
+                Ok(is_any_left) => retry_after = retry_after.or(is_any_left.then_some(START_RETRY_INTERVAL)),
+                Err(error) => {
+                    tracing::warn!(fault = %error, "cannot free the disk space of a replica that has moved away");
+                }
             }
             // A replica that halts may have to restart immediately, because other replicas may already have
             // halted at the same command.
@@ -195,9 +199,29 @@ impl ShardStarter {
         }
     }
 
-    async fn free_space_of_departed_replicas(&self) -> Result<(), NodeError> {
+    /// Returns whether another attempt is needed.
+    async fn free_space_of_departed_replicas(
+        &self,
+        fences: &WriteFences,
+        index_tasks: &IndexTasks,
+    ) -> Result<bool, NodeError> {
+        // The cluster directory may not have assigned the recovered shards to this node yet.
+        if has_unfinished_recovery(&*self.environment.disk) {
+            return Ok(true);
+        }
+        let is_closed = |group| {
+            fences.get(&group).is_none_or(WriteFence::is_drained)
+                && index_tasks.get(&group).is_none_or(JoinHandle::is_finished)
+        };
+        // A simulated node has no real directory.
+        let is_any_left = match &self.environment.secondary_index_dir {
+            Some(data_dir) => departed_replicas::delete_ledgers(&self.router, data_dir, is_closed).await?,
+            None => false,
+        };
         departed_replicas::clear_snapshot_parts(&self.router, &self.snapshot_inbox).await?;
-        departed_replicas::discard_pinning_logs(&self.router, &self.log_writer, self.replay_bytes_max()).await
+        departed_replicas::discard_pinning_logs(&self.router, &self.log_writer, self.replay_bytes_max())
+            .await?;
+        Ok(is_any_left)
     }
 
     async fn stop_shard(&self, proposer: &Proposer, fences: &WriteFences) {

@@ -139,6 +139,7 @@ impl TestCluster {
                 audit: AuditConfig::default(),
                 ids_unique_per_shard: false,
                 zone: None,
+                backup: None,
                 balancer: BalancerConfig::default(),
             });
         }

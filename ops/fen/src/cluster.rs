@@ -15,7 +15,7 @@ mod membership_change;
 mod prepare;
 mod ready;
 mod rebalance;
-mod recover_shard;
+mod recover;
 mod restart;
 mod seed;
 mod sites;
@@ -67,7 +67,7 @@ enum Command {
     Restore(backup::ClusterRestoreArguments),
     Seed(seed::SeedArguments),
     Archive(archive::LogArchiveArguments),
-    RecoverShard(recover_shard::RecoverShardArguments),
+    Recover(recover::RecoverArguments),
     Follow(sites::FollowPrimaryArguments),
     Promote(sites::promote::PromoteStandbyArguments),
     Fence(sites::fence::FenceSiteArguments),
@@ -305,7 +305,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         Command::Backup(options) => backup::back_up(options, json),
         Command::Restore(options) => backup::restore(options, json),
         Command::Archive(options) => archive::show_restorable_time_range(options, json),
-        Command::RecoverShard(options) => recover_shard::run(options, json),
+        Command::Recover(options) => recover::run(options, json),
         Command::Follow(options) => sites::restore_standby_site(options, json),
         Command::Promote(options) => sites::promote::run(options, json),
         Command::Switchover(options) => sites::switchover::run(options, json),

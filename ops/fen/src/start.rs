@@ -75,7 +75,12 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
     let level = level.map_err(|_| Failure::usage("FEN_LOG must be error, warn, info, debug or trace"))?;
     let config = read_config(arguments).map_err(Failure::usage)?;
     if std::env::var_os("FEN_CREATE_ARCHIVE").is_some_and(|value| value == "1") {
-        create_log_archive_directory(&config)?;
+        let (archive, backup) = (config.archive.as_ref(), config.backup.as_ref());
+        let directories = archive
+            .map(|archive| &archive.directory)
+            .into_iter()
+            .chain(backup.map(|backup| &backup.directory));
+        directories.map(PathBuf::as_path).try_for_each(create_shared_directory)?;
     }
     #[cfg(feature = "profiling")]
     fen_cluster::diagnostics::set_profiler(|duration| Ok(crate::profiler::capture_cpu_profile(duration)?));
@@ -92,11 +97,10 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
     })
 }
 
-/// Creates the log archive's directory. By default a node does not, because a missing directory means that the shared
-/// file system is not mounted. A container starts only after its volumes are mounted.
-fn create_log_archive_directory(config: &Config) -> Result<(), Failure> {
+/// Creates the directory of the log archive or the backups. By default a node does not, because a missing one means that
+/// the shared file system is not mounted. A container starts only after its volumes are mounted.
+fn create_shared_directory(directory: &Path) -> Result<(), Failure> {
     use std::os::unix::fs::DirBuilderExt as _;
-    let Some(directory) = config.archive.as_ref().map(|archive| &archive.directory) else { return Ok(()) };
     if fen_objects::is_url(directory) {
         return Ok(());
     }
@@ -156,7 +160,7 @@ async fn serve(config: Config, arguments: &Arguments) -> Result<Exit, Failure> {
     let addresses = format!("peers {}, clients {}", config.peer_address, config.client_address);
     let node = Node::start(config).await.map_err(|error| {
         let failure = Failure::unreachable(error.to_string());
-        if matches!(error, NodeError::StaleDisk(_)) {
+        if matches!(error, NodeError::StaleDisk(_) | NodeError::CorruptLog(_)) {
             // The error message already includes the remedy.
             failure
         } else if matches!(error, NodeError::Config { .. }) {
@@ -166,7 +170,8 @@ async fn serve(config: Config, arguments: &Arguments) -> Result<Exit, Failure> {
         }
     })?;
     node.set_config_file(arguments.config.clone());
-    print_stdout(&format!("{node_label} is up: {addresses}\n"))?;
+    // A node that has restarted itself may no longer have a reader.
+    let _unread = print_stdout(&format!("{node_label} is up: {addresses}\n"));
     tracing::info!(release = env!("CARGO_PKG_VERSION"), "started {node_label}: {addresses}");
     let (mut terminated, mut interrupted) =
         (listen_for(SignalKind::terminate())?, listen_for(SignalKind::interrupt())?);

@@ -6,7 +6,7 @@
 
 mod cluster;
 
-pub(crate) use cluster::audit_cluster;
+pub(crate) use cluster::{audit_cluster, verify_quietly};
 
 use crate::books::{LedgerArguments, LedgerLocation};
 use crate::customer::CUSTOMER_FILE_DIR;

@@ -1,6 +1,7 @@
 //! Disaster recovery and readiness, with real processes: no command reports a success that it has not verified.
 
 mod fence;
+mod last_disk;
 mod lost_shard;
 mod restorable;
 

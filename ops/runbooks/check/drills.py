@@ -4,7 +4,7 @@
 Each drill gets a cluster with TLS in private namespaces. It fails if its page lacks a command, if a command exits with another
 code than the page says, or if the balances differ from the payments that should have survived.
 
-The drill `upgrade` starts from the program that `--previous` names. The others need nothing but FEN.
+The drill `upgrade` starts from the program that `--previous` names, and `one-disk` needs `--minio`. The others need nothing but FEN.
 """
 
 from __future__ import annotations
@@ -25,6 +25,7 @@ from pathlib import Path
 from typing import Any
 
 from bank import CheckFailed, enter, must, run_shell, until
+from minio_server import Minio
 
 PAGES = Path(__file__).resolve().parents[1]
 CASH = "ffffffff-ffff-ffff-0000-0000000f1001"
@@ -240,7 +241,7 @@ def await_archive(root: Path) -> None:
     until("the logs are archived", is_archived)
 
 
-def backup(root: Path, _previous: Path | None) -> None:
+def backup(root: Path, _options: argparse.Namespace) -> None:
     """Backup.md: enables the archive, takes an encrypted backup, and restores both it and a later point in time."""
     page, bank = Runbook("Backup", root), Site(root, "bank", 1)
     bank.create(range(1, 4), shards=2)
@@ -281,12 +282,11 @@ def backup(root: Path, _previous: Path | None) -> None:
 
 def lose_shard(root: Path, last_replica: str) -> None:
     """Loses nodes 1 and 2 with the end of shard 1's archive. Node 3 is `current`, `stale` or `lost` as well."""
-    page, bank, archive = Runbook("LostShard", root), Site(root, "bank", 1), archive_section(root / "archive")
+    page, bank, archive = Runbook("Recovery", root), Site(root, "bank", 1), archive_section(root / "archive")
     bank.create(range(1, 6), shards=1, more=archive)
     bank.fen("cluster rebalance --pause")
     bank.fen("cluster add-shard --nodes 3,4,5")
-    page.run(bank, "fen account open", CNY="JPY")
-    located = json.loads(page.run(bank, "fen cluster locate", more="--json", ACCOUNT=" ".join(map(str, CUSTOMERS))))["accounts"]
+    located = json.loads(bank.fen(f"cluster locate --json {' '.join(map(str, CUSTOMERS))}"))["accounts"]
     payer, payee = (next(int(one["account_id"]) for one in located if one["shard"] == shard) for shard in (1, 2))
     early = business()
     bank.pay(early)
@@ -312,48 +312,80 @@ def lose_shard(root: Path, last_replica: str) -> None:
     shutil.rmtree(logs)
     shutil.copytree(root / "logs", logs)
     bank.start(3)
-    page.run(bank, "fen cluster status", code=1)
-    lost = (1, 2, 3) if last_replica == "lost" else (1, 2)
-    for node in lost:
-        if node == 3:
-            bank.stop(3, how=signal.SIGKILL)
-        replace_node(page, bank, node, archive)
-    node = 6 if last_replica == "lost" else 3
-    bank.stop(node)
-    page.places["node-3.toml"] = f"node-{node}.toml"
-    report = page.run(bank, "fen cluster recover-shard /backup", code=1)
-    require(("--suspense" in report) == (last_replica != "current"), "a suspense account is needed only without the deposit")
-    suspense = "" if last_replica == "current" else next(one for one in page.commands if one.startswith("--suspense "))
-    result = json.loads(page.run(bank, "fen cluster recover-shard /backup", more=f"{suspense} --accept-data-loss --json"))
-    bank.start(node)
-    bank.await_health(tolerated="not_restorable")
-    page.run(bank, "fen verify --endpoint")
-    page.run(bank, "fen cluster backup")
-    bank.await_health()
+    if last_replica == "lost":
+        bank.stop(3, how=signal.SIGKILL)
+        page.places["--lost 1,2"] = "--lost 1,2,3"
+    result = recover(page, bank)
+    bank.fen(f"cluster backup {root}/backup")
     if last_replica == "current":
         require(result["source"] == "replica" and not result["suspended"], "the last replica has everything")
     else:
         require(large["id"] in [one["id"] for one in result["suspended"]], "the large payment is in suspense")
         settle(bank, late, result["suspended"])
     bank.expect_balances(early + late)
-    page.run(bank, "fen verify --endpoint")
+    bank.fen("verify")
     bank.stop()
 
 
-def replace_node(page: Runbook, bank: Site, lost: int, archive: str) -> None:
-    """Starts a new node in place of a lost one, and waits until it is a voter of the healthy groups that had the lost one."""
-    new = lost + 5
-    bank.configure([new], archive)
-    Runbook("FenNodeDown", bank.root).run(bank, "fen cluster issue", NEW=new)
-    bank.start(new)
-    page.places |= {"--lost 1": f"--lost {lost}", "node-6.toml": f"node-{new}.toml"}
-    page.run(bank, "fen cluster replace-node")
+def recover(page: Runbook, bank: Site) -> dict[str, Any]:
+    """Follows the two steps of Recovery.md, and returns the report."""
+    require("given up for good" in page.run(bank, "fen cluster recover --endpoint", code=1), "the plan names the lost nodes")
+    report: dict[str, Any] = json.loads(page.run(bank, "fen cluster recover --lost"))
+    return report
 
-    def is_replaced() -> bool:
-        groups = [group for group in bank.status().get("groups", []) if group["group"] != 1]
-        return bool(groups) and all(lost not in group["voters"] for group in groups)
 
-    until(f"node {new} has replaced node {lost}", is_replaced)
+def one_disk(root: Path, options: argparse.Namespace) -> None:
+    """Recovery.md: a cluster that backs itself up to S3 outlasts an outage and its credentials, and returns from one stale disk."""
+    if options.minio is None:
+        raise CheckFailed("the drill `one-disk` needs --minio")
+    page, bank = Runbook("Recovery", root), Site(root, "bank", 1)
+    storage = '[archive]\ndirectory = "s3://bank/logs"\nevery_seconds = 1\n[backup]\ndirectory = "s3://bank/backups"\n'
+
+    def is_restorable_after(moment: datetime) -> bool:
+        status = bank.status()
+        return bool(status.get("restorable_until")) and datetime.fromisoformat(status["restorable_until"]) > moment
+
+    def await_restorable() -> None:
+        now = datetime.now(timezone.utc)
+        until("everything up to now is restorable", lambda: is_restorable_after(now))
+
+    with Minio(options.minio, root / "minio") as server:
+        server.start("first-secret")
+        bank.create(range(1, 4), shards=3, more=storage)
+        bank.fen(f"customer {CUSTOMERS[0]} --name Ada")
+        until("a backup is restored on trial", lambda: "no_" not in run_shell(f"fen cluster check --json {bank.reach}")[1])
+        server.stop()
+        payments = business()
+        bank.pay(payments)
+        server.start("second-secret")
+        until("the expired credentials are reported", lambda: "403" in json.dumps(bank.status().get("troubles")))
+        # The nodes now get the new credentials, and use the other style of requests.
+        os.environ["AWS_VIRTUAL_HOSTED_STYLE_REQUEST"] = "false"
+        for node in (1, 2, 3):
+            bank.stop(node)
+            bank.start(node)
+        await_restorable()
+        bank.stop(3)
+        payments += business()
+        bank.pay(payments[-len(business()) :])
+        bank.fen(f"customer {CUSTOMERS[1]} --name Grace")
+        await_restorable()
+        bank.stop(1, 2, how=signal.SIGKILL)
+        bank.start(3)
+        report = recover(page, bank)
+        require([group["source"] for group in report["groups"]] == ["archive"] * 4, "the archive is ahead of the last disk")
+        bank.configure((4, 5), storage)
+        for node in (4, 5):
+            Runbook("FenNodeDown", root).run(bank, "fen cluster issue", NEW=node)
+            bank.start(node)
+            page.places["node-4.toml"] = f"node-{node}.toml"
+            page.run(bank, "fen cluster add-node")
+        await_restorable()
+        bank.await_health()
+        bank.stop(3)
+        bank.expect_balances(payments)
+        require("Grace" in bank.fen(f"customer {CUSTOMERS[1]}"), "a key that only the archive had is recovered")
+        bank.stop()
 
 
 def settle(bank: Site, resubmitted: list[Payment], suspended: list[dict[str, str]]) -> None:
@@ -379,7 +411,7 @@ def begin_standby(page: Runbook, primary: Site, standby: Site, archives: tuple[s
     page.run(standby, "fen cluster status --endpoint NORTH", NORTH=standby.addresses)
 
 
-def second_site(root: Path, _previous: Path | None) -> None:
+def second_site(root: Path, _options: argparse.Namespace) -> None:
     """SecondSite.md: fails over after a split, lists the loss, and fails back with a planned switchover."""
     page, first, north = Runbook("SecondSite", root), Site(root, "first", 1), Site(root, "north", 2)
     (root / "archive").mkdir()
@@ -410,9 +442,9 @@ def second_site(root: Path, _previous: Path | None) -> None:
     back.stop()
 
 
-def upgrade(root: Path, previous: Path | None) -> None:
+def upgrade(root: Path, options: argparse.Namespace) -> None:
     """Upgrade.md: stops all nodes, and starts the new release on two. The third is rejected until it has it too."""
-    if previous is None:
+    if options.previous is None:
         raise CheckFailed("the drill `upgrade` needs --previous")
     page, bank, installed = Runbook("Upgrade", root), Site(root, "bank", 1), Path(shutil.which("fen") or "")
     current = shutil.copy(installed, root / "current")
@@ -421,7 +453,7 @@ def upgrade(root: Path, previous: Path | None) -> None:
         installed.unlink()
         shutil.copy(program, installed)
 
-    install(previous)
+    install(options.previous)
     bank.create(range(1, 4), shards=2, more=archive_section(root / "archive"))
     payments = business()
     bank.pay(payments)
@@ -456,11 +488,12 @@ def upgrade(root: Path, previous: Path | None) -> None:
     bank.stop()
 
 
-DRILLS: dict[str, Callable[[Path, Path | None], None]] = {
+DRILLS: dict[str, Callable[[Path, argparse.Namespace], None]] = {
     "backup": backup,
-    "last-replica": lambda root, _previous: lose_shard(root, "current"),
-    "stale-replica": lambda root, _previous: lose_shard(root, "stale"),
-    "no-replica": lambda root, _previous: lose_shard(root, "lost"),
+    "last-replica": lambda root, _options: lose_shard(root, "current"),
+    "stale-replica": lambda root, _options: lose_shard(root, "stale"),
+    "no-replica": lambda root, _options: lose_shard(root, "lost"),
+    "one-disk": one_disk,
     "second-site": second_site,
     "upgrade": upgrade,
 }
@@ -472,6 +505,7 @@ def main() -> None:
     parser.add_argument("fen", type=Path)
     parser.add_argument("drills", nargs="*", metavar="DRILL", help=f"{', '.join(DRILLS)}; default: all that can run")
     parser.add_argument("--previous", type=Path, help="the program of the previous release")
+    parser.add_argument("--minio", type=Path, help="the MinIO server")
     options = parser.parse_args()
     if unknown := set(options.drills) - set(DRILLS):
         parser.error(f"no such drill: {', '.join(sorted(unknown))}")
@@ -479,11 +513,12 @@ def main() -> None:
     (folder / "bin").mkdir()
     shutil.copy(options.fen, folder / "bin/fen")
     os.environ["PATH"] = f"{folder}/bin:{os.environ['PATH']}"
-    for name in options.drills or [name for name in DRILLS if name != "upgrade" or options.previous]:
+    needs = {"upgrade": options.previous, "one-disk": options.minio}
+    for name in options.drills or [name for name in DRILLS if needs.get(name, True)]:
         started, root = time.monotonic(), folder / name
         root.mkdir()
         try:
-            DRILLS[name](root, options.previous)
+            DRILLS[name](root, options)
         except CheckFailed as error:
             for log in sorted(root.glob("*/node-*.log")):
                 print(f"--- {log}\n" + "".join(log.read_text().splitlines(keepends=True)[-5:]), end="")

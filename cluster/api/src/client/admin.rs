@@ -79,6 +79,17 @@ impl Client {
         call!(self.call_with_retry, new_cluster_client.note_backup(message)).await.map(drop)
     }
 
+    /// Sends a JSON request of `fen cluster recover`, and returns its state.
+    pub async fn recover_cluster(&self, json: String) -> Result<String, ClientError> {
+        let json = &json;
+        let call = |channel| async move {
+            // The report lists every transfer that is repeated.
+            let mut cluster = new_cluster_client(channel).max_decoding_message_size(usize::MAX);
+            cluster.recover(wire::RecoverRequest { json: json.clone() }).await
+        };
+        Ok(self.call_with_retry(call).await?.json)
+    }
+
     /// Initialises the cluster.
     pub async fn init(&self, nodes: Vec<wire::Node>, shards: u32) -> Result<(), ClientError> {
         let message = wire::InitClusterRequest { nodes, shards, ..wire::InitClusterRequest::default() };

@@ -2,28 +2,17 @@
 
 use super::diagnosis::Diagnosis;
 use super::zones::{ZONES_MIN, zone_quorum_problem};
-use crate::client::Client;
 use crate::cluster_status::ClusterStatus;
-use crate::error::ClientError;
-use fen_book::clearing::is_clearing;
-use fen_book::loan::codes::CONTROL_CODE;
-use fen_book::{AccountFlags, AccountId, Code, LedgerCode};
-use fen_ledger::search::{Bounds, SEARCH_LIMIT_MAX};
-use fen_ledger::{AccountSearch, Period};
-use fen_terms::shown::currency;
+use crate::wire;
 
 /// A nightly backup may fail once.
 const BACKUP_AGE_MAX_MS: u64 = 2 * 86_400_000;
+const TRIAL_AGE_MAX_MS: u64 = 35 * 86_400_000;
 
 impl ClusterStatus {
     /// Returns the cluster's current problems, followed by everything else that it lacks for production.
-    pub async fn production_findings(&self, client: &Client) -> Vec<Diagnosis> {
-        let mut findings = [self.diagnoses(), self.set_up_findings()].concat();
-        // Only the recovery of one shard among several needs a suspense account.
-        if self.groups.iter().filter(|group| group.group > 0).count() > 1 {
-            findings.extend(suspense_finding(client).await);
-        }
-        findings
+    pub fn production_findings(&self) -> Vec<Diagnosis> {
+        [self.diagnoses(), self.set_up_findings()].concat()
     }
 
     fn set_up_findings(&self) -> Vec<Diagnosis> {
@@ -64,6 +53,12 @@ impl ClusterStatus {
             "not all nodes archive their logs, so a restore can lose everything since the last backup",
             "set [archive] directory on every node: ops/runbooks/Backup.md",
         );
+        check(
+            self.healths.iter().any(|health| health.backup_every_hours == 0),
+            "no_backup_schedule",
+            "not all nodes are configured to take backups and to try restoring them",
+            "set [backup] directory on every node: ops/runbooks/Backup.md",
+        );
         // A standby takes no backups.
         findings.extend(self.backup_finding().filter(|_| self.reply.standby.is_none()));
         findings
@@ -76,7 +71,16 @@ impl ClusterStatus {
             return Some(Diagnosis::new(
                 "no_backup",
                 "there is no verified backup from the last two days".to_owned(),
-                "run fen cluster backup every night: ops/runbooks/Backup.md",
+                "schedule backups, or run fen cluster backup: ops/runbooks/Backup.md",
+            ));
+        }
+        let is_recent =
+            |trial: &wire::TrialRestore| trial.at_ms + TRIAL_AGE_MAX_MS > self.reply.log_time / 1_000_000;
+        if !self.last_trial_restore().is_some_and(is_recent) {
+            return Some(Diagnosis::new(
+                "no_trial_restore",
+                "no backup has been restored on trial in the last five weeks".to_owned(),
+                "the cluster does that after a scheduled backup: ops/runbooks/Backup.md",
             ));
         }
         self.latest_backup_reports().all(|health| !health.checks_backup).then(|| {
@@ -89,51 +93,9 @@ impl ClusterStatus {
     }
 }
 
-async fn suspense_finding(client: &Client) -> Option<Diagnosis> {
-    let (what, remedy) = match currencies_without_suspense_account(client).await {
-        Ok(currencies) if currencies.is_empty() => return None,
-        Ok(currencies) => (
-            format!(
-                "the recovery of a lost shard would have no suspense account in {}",
-                currencies.join(", ")
-            ),
-            "open one for each currency: ops/runbooks/LostShard.md",
-        ),
-        Err(error) => (
-            format!("the suspense accounts cannot be checked: {error}"),
-            "run the check while all shards are available, with the role auditor",
-        ),
-    };
-    Some(Diagnosis::new("no_suspense_account", what, remedy))
-}
-
-/// Returns the currencies in use that have no open account without balance limits on every shard.
-async fn currencies_without_suspense_account(client: &Client) -> Result<Vec<String>, ClientError> {
-    let mut currencies = Vec::new();
-    for totals in client.trial_balance().await?.ledgers {
-        let search = AccountSearch {
-            id: (AccountId::new(u128::MAX << 64)..=AccountId::new(u128::MAX)).into(),
-            ledger: Bounds::only(LedgerCode::new(totals.ledger)),
-            // Higher codes belong to loan products.
-            code: (Code::new(0)..=Code::new(CONTROL_CODE - 1)).into(),
-            flags_without: AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS
-                .with(AccountFlags::CREDITS_MUST_NOT_EXCEED_DEBITS)
-                .with(AccountFlags::CLOSED),
-            limit: SEARCH_LIMIT_MAX,
-            ..AccountSearch::default()
-        };
-        let (accounts, _) = client.search_accounts(&search, &Period::default(), "").await?;
-        if accounts.iter().all(|account| is_clearing(account.id)) {
-            currencies.push(currency(totals.ledger));
-        }
-    }
-    Ok(currencies)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::wire;
 
     fn codes(change: impl FnOnce(&mut ClusterStatus)) -> Vec<&'static str> {
         let reply = wire::StatusReply {
@@ -149,6 +111,8 @@ mod tests {
             backup_at_ms: Some(1),
             backup_is_checked: true,
             checks_backup: true,
+            backup_every_hours: 24,
+            trial_restore: Some(wire::TrialRestore::default()),
             ..Default::default()
         };
         let mut status = ClusterStatus { reply, healths: vec![health], ..Default::default() };
@@ -166,5 +130,7 @@ mod tests {
         assert_eq!(codes(|status| status.reply.log_time += 1_000_000), ["no_backup"]);
         assert_eq!(codes(|status| status.healths[0].backup_is_checked = false), ["no_backup"]);
         assert_eq!(codes(|status| status.healths[0].checks_backup = false), ["backup_unwatched"]);
+        assert_eq!(codes(|status| status.healths[0].backup_every_hours = 0), ["no_backup_schedule"]);
+        assert_eq!(codes(|status| status.healths[0].trial_restore = None), ["no_trial_restore"]);
     }
 }

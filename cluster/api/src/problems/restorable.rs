@@ -31,6 +31,10 @@ impl ClusterStatus {
         })
     }
 
+    pub(super) fn last_trial_restore(&self) -> Option<&wire::TrialRestore> {
+        self.healths.iter().filter_map(|health| health.trial_restore.as_ref()).max_by_key(|trial| trial.at_ms)
+    }
+
     /// Returns the reports of the nodes that know the latest backup. A node that was down knows only an earlier one.
     pub(super) fn latest_backup_reports(&self) -> impl Iterator<Item = &wire::HealthReply> {
         let latest = self.healths.iter().filter_map(|health| health.backup_at_ms).max();
@@ -43,6 +47,11 @@ pub(super) fn restore_problems(status: &ClusterStatus) -> Vec<Diagnosis> {
     let damaged = status.latest_backup_reports().find(|health| !health.backup_fault.is_empty());
     let backup =
         damaged.map(|health| format!("the latest backup cannot be restored: {}", health.backup_fault));
+    let unscheduled = status.healths.iter().filter(|health| !health.backup_schedule_fault.is_empty());
+    let unscheduled =
+        unscheduled.map(|health| format!("the scheduled backup fails: {}", health.backup_schedule_fault));
+    let trial = status.last_trial_restore().filter(|trial| !trial.fault.is_empty());
+    let trial = trial.map(|trial| format!("the last trial restore has failed: {}", trial.fault));
     // The logs of a standby or a fenced site do not follow the clock.
     let is_serving = status.reply.standby.is_none() && status.reply.fence.is_none();
     let archives = status.groups.iter().filter_map(|group| {
@@ -55,9 +64,15 @@ pub(super) fn restore_problems(status: &ClusterStatus) -> Vec<Diagnosis> {
         (is_serving && archive.behind_ms > ARCHIVE_LAG_WARNING_MS)
             .then(|| format!("{name}: its log archive is {} s behind{cause}", archive.behind_ms / 1_000))
     });
-    let remedy = "payments are not affected; fix the cause, then run fen cluster backup: \
+    let remedy = "payments are not affected; fix the cause, and see that a backup is taken: \
                   ops/runbooks/FenNotRestorable.md";
-    backup.into_iter().chain(archives).map(|what| Diagnosis::new("not_restorable", what, remedy)).collect()
+    backup
+        .into_iter()
+        .chain(unscheduled)
+        .chain(trial)
+        .chain(archives)
+        .map(|what| Diagnosis::new("not_restorable", what, remedy))
+        .collect()
 }
 
 #[cfg(test)]

@@ -24,9 +24,8 @@ pub(super) async fn overview_page(session: Session) -> Result<Html, Error> {
 pub(super) async fn readiness_page(session: Session) -> Result<Html, Error> {
     let (messages, report) =
         (&session.messages().operator_pages, session.backend_host.cluster_report().await);
-    let (report, client) =
-        report.zip(session.cluster_client.as_ref()).ok_or_else(|| Error::not_found(messages.local_ledger))?;
-    let findings = Box::pin(report.standing.production_findings(client)).await;
+    let report = report.ok_or_else(|| Error::not_found(messages.local_ledger))?;
+    let findings = report.standing.production_findings();
     let verdict =
         if findings.is_empty() { render_success(messages.ready) } else { render_warning(messages.not_ready) };
     let body = html! {

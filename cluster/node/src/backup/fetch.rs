@@ -44,6 +44,20 @@ pub struct BackupOutcome {
     pub logs: Vec<wire::BackedUpLog>,
 }
 
+impl BackupOutcome {
+    /// Returns what the nodes are told of a backup in this directory that was begun at `at_ms`. Defects of earlier backups
+    /// do not affect it.
+    pub fn report(&self, directory: &Path, at_ms: u64) -> wire::BackupCompletedRequest {
+        wire::BackupCompletedRequest {
+            at_ms,
+            is_checked: self.shard_inconsistencies.is_empty() && self.lacks.is_empty(),
+            manifest: directory.join(&self.manifest_name).display().to_string(),
+            logs: self.logs.clone(),
+            trial_restore: None,
+        }
+    }
+}
+
 /// Like [`take_and_verify_backup`], but returns only the backup's name and its byte counts.
 pub async fn take_backup(
     client: &impl SnapshotSource,
@@ -66,6 +80,7 @@ pub async fn take_and_verify_backup(
     let backup_directory: BackupDirectory = backup_directory.into();
     backup_directory.storage.prepare_for_writing(backup_directory.encryption_keys.is_some())?;
     backup_directory.reject_mixed_encryption()?;
+    let _lock = backup_directory.lock_for_backup().await?;
     let mut snapshots = 0;
     loop {
         snapshots += 1;

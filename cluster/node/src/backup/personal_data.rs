@@ -11,7 +11,7 @@ mod restore;
 pub(super) use fetch::fetch_personal_data;
 pub(super) use restore::{PersonalDataRestore, restored_directories};
 
-use super::{BackupDirectory, BackupError, file_error, is_manifest_name, sha256_hex};
+use super::{BackupDirectory, BackupError, Manifest, file_error, is_manifest_name, sha256_hex};
 use crate::customers::key_backup::KeyCursor;
 use crate::files::FileRequest;
 use jiff::civil::Date;
@@ -80,6 +80,17 @@ impl BackupDirectory {
         serde_json::from_slice(&self.read_chunk(chunk)?).map_err(corrupt)
     }
 
+    /// Calls `visit` with the rows of each chunk of a backup's keys.
+    pub(super) fn for_each_key_chunk(
+        &self,
+        manifest: &Manifest,
+        visit: &mut dyn FnMut(&[u8]) -> io::Result<()>,
+    ) -> Result<(), BackupError> {
+        let Some(listing) = &manifest.personal_data else { return Ok(()) };
+        let chunks = self.read_listing(listing)?.keys;
+        chunks.iter().try_for_each(|chunk| visit(&self.read_chunk(chunk)?).map_err(file_error(&self.path)))
+    }
+
     /// Returns the chunks of all backups.
     fn referenced_chunk_paths(&self) -> Result<BTreeSet<PathBuf>, BackupError> {
         let mut paths = BTreeSet::new();
@@ -118,7 +129,7 @@ impl BackupDirectory {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::backup::{MANIFEST_FORMAT_VERSION, Manifest};
+    use crate::backup::MANIFEST_FORMAT_VERSION;
 
     #[test]
     fn chunks_are_deleted_with_the_last_backup_that_needs_them() {

@@ -22,7 +22,7 @@ use fen_raft::{
 };
 use fen_shard::shard_dir::ShardDir;
 use fen_shard::skipped::{FailedCommand, ShardFailures};
-use fen_shard::{CHECKPOINT_TIME_PAGE, ShardMachine, decode_latest_log_time, read_snapshot_mark};
+use fen_shard::{ShardMachine, read_snapshot_mark};
 use fen_store::disk::Disk;
 use fen_store::disk_space::DiskSpace;
 use fen_store::log_archive::{ArchiveError, LogOwner, LogRange};
@@ -113,13 +113,7 @@ pub(super) fn log_starts_after_backup(
         let position = read_snapshot_mark(&contents.header)
             .map_err(|error| rejection_error(error.to_string()))?
             .position;
-        let latest_log_time = match contents.pages.iter().find(|page| page.id == CHECKPOINT_TIME_PAGE) {
-            Some(page) => {
-                let path = backup_dir.page_path(page.hash);
-                decode_latest_log_time(&backup_dir.read(&path)?)
-            }
-            None => 0,
-        };
+        let latest_log_time = backup_dir.read_log_time(&contents)?;
         let Some(position) = position.filter(|_| latest_log_time > 0) else { return Ok(None) };
         starts
             .insert(part.group, LogReplayStart { last_backed_up_log_index: position.index, latest_log_time });
@@ -178,9 +172,6 @@ struct GroupLogRange {
 pub(super) struct ArchivedLogs {
     disk: Arc<dyn Disk>,
     cluster: u128,
-    path: PathBuf,
-    /// The groups whose log ends before the target time, each with the log time at which it ends.
-    pub(super) short_logs: BTreeMap<u32, u64>,
     log_ranges_by_group: BTreeMap<u32, GroupLogRange>,
     /// The shards that splits created up to the target time, each after its parent.
     shards_created_by_splits: Vec<SplitCopyOrigin>,
@@ -242,16 +233,6 @@ impl ArchivedLogs {
         manifest: &Manifest,
         target: &RestorePoint,
     ) -> Result<Self, BackupError> {
-        Self::open_requiring(backup_dir, manifest, target, |_| true)
-    }
-
-    /// Like [`Self::open`], but the logs that are not required may end earlier.
-    pub(super) fn open_requiring(
-        backup_dir: &BackupDirectory,
-        manifest: &Manifest,
-        target: &RestorePoint,
-        is_required: impl Fn(u32) -> bool,
-    ) -> Result<Self, BackupError> {
         let mut starts = log_starts_after_backup(backup_dir, manifest)?.ok_or_else(|| {
             rejection_error(
                 "this backup cannot be rolled forward: omit --until, or take a new backup after `fen \
@@ -271,8 +252,6 @@ impl ArchivedLogs {
         let mut logs = Self {
             disk,
             cluster,
-            path: target.log_archive_path.clone(),
-            short_logs: BTreeMap::new(),
             log_ranges_by_group: BTreeMap::new(),
             shards_created_by_splits: Vec::new(),
         };
@@ -282,8 +261,14 @@ impl ArchivedLogs {
             contiguous.insert(*group, ArchivedLog::find(&*logs.disk, logs.log_owner(*group), *start)?);
         }
         let ends = contiguous.iter().map(|(group, log)| (*group, log.restorable_until_log_time));
-        logs.short_logs = ends.filter(|(_, end)| *end <= until).collect();
-        logs.check_complete(is_required)?;
+        if let Some((group, end)) = ends.min_by_key(|(_, end)| *end).filter(|(_, end)| *end <= until) {
+            return Err(rejection_error(format!(
+                "{}: the log of {} ends at {}, so no later point in time can be restored",
+                target.log_archive_path.display(),
+                if group == 0 { "the cluster directory".to_owned() } else { format!("shard {group}") },
+                RestorePoint::format_time(end.saturating_sub(1)),
+            )));
+        }
         let mut log_ranges_by_group = BTreeMap::new();
         for (group, log) in contiguous {
             let part = logs.group_log_range(group, starts[&group], log.files_after_backup, until)?;
@@ -298,23 +283,6 @@ impl ArchivedLogs {
             log_ranges_by_group.insert(group, part);
         }
         Ok(Self { log_ranges_by_group, ..logs })
-    }
-
-    /// Checks that the required logs reach the target time.
-    pub(super) fn check_complete(&self, is_required: impl Fn(u32) -> bool) -> Result<(), BackupError> {
-        let required = self.short_logs.iter().filter(|(group, _)| is_required(**group));
-        let Some((group, end)) = required.min_by_key(|(_, end)| **end) else { return Ok(()) };
-        Err(BackupError::LogIncomplete(format!(
-            "{}: the log of {} ends at {}, so no later point in time can be restored",
-            self.path.display(),
-            if *group == 0 { "the cluster directory".to_owned() } else { format!("shard {group}") },
-            RestorePoint::format_time(end.saturating_sub(1)),
-        )))
-    }
-
-    /// Returns the last entry to replay, or `None` if the group did not exist yet.
-    pub(super) fn last_replayed_index(&self, group: u32) -> Option<u64> {
-        self.log_ranges_by_group.get(&group).map(|part| part.last_log_index)
     }
 
     /// Adds the shards that splits created between the backup and the target time.
@@ -357,27 +325,7 @@ impl ArchivedLogs {
         lineage
     }
 
-    /// Returns the log time up to which a group's archived log is complete. Its last entry may be much older.
-    pub(super) fn complete_until(&self, group: u32) -> Result<u64, BackupError> {
-        let Some(part) = self.log_ranges_by_group.get(&group) else { return Ok(0) };
-        Ok(ArchivedLog::find(&*self.disk, self.log_owner(group), part.replay_start)?
-            .restorable_until_log_time
-            .saturating_sub(1))
-    }
-
-    /// Returns the highest index that the archive knows of a group's log, even beyond a gap.
-    pub(super) fn last_archived_index(&self, group: u32) -> Result<u64, BackupError> {
-        let (disk, owner) = (&*self.disk, self.log_owner(group));
-        let reached = ArchivePosition::read(disk, owner)?.map_or(0, |reached| reached.next_log_index);
-        let known = reached.max(self.last_replayed_index(group).unwrap_or(0));
-        Ok(LogArchiveCatalogue::open(disk, owner)?
-            .ranges()
-            .iter()
-            .map(|file| file.last_index)
-            .fold(known, u64::max))
-    }
-
-    pub(super) fn log_owner(&self, group: u32) -> LogOwner {
+    fn log_owner(&self, group: u32) -> LogOwner {
         LogOwner { cluster: self.cluster, group }
     }
 
@@ -422,7 +370,7 @@ impl ArchivedLogs {
     }
 
     /// Returns the entry batches for a group's state machine, one list per file.
-    pub(super) fn entry_batches(
+    fn entry_batches(
         &self,
         group: u32,
     ) -> impl Iterator<Item = Result<Vec<(LogPosition, EntryBatch)>, BackupError>> {
@@ -450,26 +398,15 @@ impl ArchivedLogs {
         )
     }
 
-    /// Returns the cluster directory as of a log time up to the target time.
-    pub(super) fn cluster_directory_as_of(
-        &self,
-        stored: DirectoryBackup,
-        until: u64,
-    ) -> Result<DirectoryBackup, BackupError> {
-        let mut log: Vec<_> = self.entry_batches(0).collect::<Result<Vec<_>, _>>()?.concat();
-        let mut cut = LogPrefixScanner::new(until, 0);
-        log.retain(|(_, batch)| cut.next_entry_is_within_cut(log_time_of(GroupId::DIRECTORY, batch)));
-        stored
-            .replay_log(&log)
-            .map_err(|error| rejection_error(format!("cannot replay the cluster directory's log: {error}")))
-    }
-
     /// Returns the cluster directory for a new cluster at the target time.
     pub(super) fn directory_at_target_time(
         &self,
         stored: DirectoryBackup,
     ) -> Result<DirectoryBackup, BackupError> {
-        let mut stored = self.cluster_directory_as_of(stored, u64::MAX)?;
+        let log: Vec<_> = self.entry_batches(0).collect::<Result<Vec<_>, _>>()?.concat();
+        let mut stored = stored.replay_log(&log).map_err(|error| {
+            rejection_error(format!("cannot replay the cluster directory's log: {error}"))
+        })?;
         let has_parent_log = |copy: &SplitCopyOrigin| {
             self.log_ranges_by_group.get(&copy.parent_shard).is_some_and(|part| {
                 (part.replay_start.last_backed_up_log_index..=part.last_log_index)

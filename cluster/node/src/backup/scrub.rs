@@ -111,7 +111,7 @@ impl BackupDirectory {
     }
 
     /// Returns the files that these backups need, and the defects of their manifests and contents lists.
-    fn referenced_files(&self, backups: Vec<String>) -> (BTreeSet<PathBuf>, BackupDefects) {
+    pub(super) fn referenced_files(&self, backups: Vec<String>) -> (BTreeSet<PathBuf>, BackupDefects) {
         let (mut referenced_files, mut defects) = (BTreeSet::new(), BackupDefects::default());
         // Backups of an unchanged shard share its contents list. A complete list is read only once.
         let mut complete_lists = BTreeSet::new();

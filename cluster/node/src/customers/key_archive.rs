@@ -34,9 +34,9 @@ pub(super) fn key_file_number(slot: Slot) -> u16 {
     slot.number() % KEY_FILES_PER_SHARD
 }
 
-/// The archive of the cluster that this one follows or recovers a shard of.
+/// The archive of the cluster that this one follows.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct ArchiveSource {
+pub(super) struct ArchiveSource {
     #[serde(rename = "archive")]
     pub(crate) log_archive_path: PathBuf,
     /// The cluster's id, in hex.
@@ -46,11 +46,6 @@ pub(crate) struct ArchiveSource {
 impl ArchiveSource {
     fn read(keys_dir: &Path) -> Option<Self> {
         serde_json::from_slice(&fs::read(keys_dir.join(ARCHIVE_SOURCE_FILE_NAME)).ok()?).ok()
-    }
-
-    /// Writes this archive location to a node's data directory.
-    pub(crate) fn write_to_data_directory(&self, data: &Path) -> io::Result<()> {
-        self.write(&data.join(CUSTOMER_KEYS_DIR))
     }
 
     pub(super) fn write(&self, keys_dir: &Path) -> io::Result<()> {
@@ -87,7 +82,7 @@ pub(crate) fn for_each_archived_file(
     Ok(())
 }
 
-/// Reads the `wanted` keys from the archive of the cluster that this one follows or recovers a shard of. Keys that
+/// Reads the `wanted` keys from the archive of the cluster that this one follows. Keys that
 /// are missing or unreadable are omitted.
 pub(super) fn read_from_source(
     keys_dir: &Path,

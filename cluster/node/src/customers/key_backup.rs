@@ -14,6 +14,7 @@ use crate::directory::Directory;
 use data_encoding::BASE64;
 use fen_base::error::ServeError;
 use fen_book::Behaviour;
+use fen_book::home::Slot;
 use fen_customers::{CustomerStore, EntryKind, ErasureList, SealedEntry};
 use fen_raft::GroupId;
 use fen_shard::books::CustomerRecordsView;
@@ -130,6 +131,11 @@ impl NodeContext {
             after = next.after;
         }
     }
+}
+
+/// Returns those of some rows of keys whose slots are wanted.
+pub(crate) fn rows_in_slots(rows: &[u8], is_wanted: impl Fn(Slot) -> bool) -> Vec<u8> {
+    decode_key_rows(rows).filter(|key| is_wanted(key.record.slot())).flat_map(|key| key.encode()).collect()
 }
 
 /// The erasures that a restore knows of: the version of the latest one of each customer and text.

@@ -13,7 +13,7 @@ use fen_book::Behaviour;
 use fen_shard::request_table::StoredRequestId;
 use fen_shard::skipped::FailedCommand;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Maximum number of products in a cluster, counting each version.
 const PRODUCTS_MAX: usize = 4_096;
@@ -148,6 +148,15 @@ pub enum DirectoryChange {
         node: u64,
         /// The node that takes the replica, by shard. An entry is ignored if that node cannot take it.
         replacements: BTreeMap<u32, u64>,
+    },
+    /// Continues without the nodes that a recovery has given up.
+    Recover {
+        /// Those nodes.
+        lost: BTreeSet<u64>,
+        /// The node that has the recovered shards.
+        node: u64,
+        /// The recovered shards.
+        shards: Vec<u32>,
     },
     /// Changes a node's addresses.
     Readdress {
@@ -327,6 +336,7 @@ impl Directory {
             DirectoryChange::RemoveWithReplacements { node, replacements } => {
                 self.start_node_removal(node, &replacements)
             }
+            DirectoryChange::Recover { lost, node, shards } => self.recover(&lost, node, &shards),
             DirectoryChange::Readdress { node, entry } => self.change_node_addresses(node, entry),
             DirectoryChange::RecordDataDirectoryId { node, data_dir_id } => {
                 self.record_data_directory_id(node, data_dir_id);
@@ -446,6 +456,7 @@ impl DirectoryChange {
             | Self::NodeRemovalCompleted { .. }
             | Self::Remove { .. }
             | Self::RemoveWithReplacements { .. }
+            | Self::Recover { .. }
             | Self::Readdress { .. }
             | Self::RecordDataDirectoryId { .. }
             | Self::CommandFailed { .. }

@@ -44,6 +44,7 @@ impl DirectoryChange {
             Self::Access(_) | Self::GrantWithRequestId(_) | Self::ShardGrantsVersionReached { .. } => {
                 Operation::Grant
             }
+            Self::Recover { .. } => Operation::RecoverCluster,
             Self::Site(_) => Operation::SwitchSites,
             Self::WithCaller { change, .. } => change.access_operation(),
         }

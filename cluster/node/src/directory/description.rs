@@ -15,6 +15,7 @@ impl DirectoryChange {
             Self::Remove { node } | Self::RemoveWithReplacements { node, .. } => {
                 format!("node {node} leaves")
             }
+            Self::Recover { lost, .. } => format!("a recovery gives up nodes {lost:?}"),
             Self::Readdress { node, entry } => format!("node {node} is at {}", entry.peer_address),
             Self::Move { group, from, to } => {
                 format!("{}: its member on node {from} moves to node {to}", group_display_name(*group))

@@ -386,13 +386,33 @@ impl DirectoryBackup {
         Self::read(&machine.encode_for_backup())
     }
 
+    /// Returns the last log entry included in this state, if it is known, and the latest log time up to it.
+    pub(crate) fn position_and_log_time(&self) -> (Option<LogPosition>, u64) {
+        (self.0.term.zip(self.0.index).map(|(term, index)| LogPosition { term, index }), self.0.log_time)
+    }
+
+    pub(crate) fn with_directory(mut self, directory: Directory) -> Self {
+        self.0.cluster_directory = directory;
+        self
+    }
+
+    /// Encodes the state as a checkpoint with this position and membership.
+    pub(crate) fn encode_at(&self, mark: &SnapshotMetadata) -> io::Result<Vec<u8>> {
+        let (mut machine, _changes) =
+            DirectoryMachine::open(Arc::new(MemoryDisk::new()), Path::new(DIRECTORY_STATE_DIR))?;
+        machine.load(&serde_json::to_vec(&self.0)?)?;
+        Ok(machine.encode_state(mark))
+    }
+
     /// Writes the state to a node's disk, so that the node starts from it as one of these replicas.
     pub(crate) fn write(&self, disk: Arc<dyn Disk>, members: &Members) -> io::Result<()> {
-        let snapshot_meta = SnapshotMetadata::bootstrap(members)?;
-        let (mut machine, _changes) = DirectoryMachine::open(disk, Path::new(DIRECTORY_STATE_DIR))?;
-        machine.load(&serde_json::to_vec(&self.0)?)?;
-        machine.file.write(&machine.encode_state(&snapshot_meta))
+        install_directory_state(disk, &self.encode_at(&SnapshotMetadata::bootstrap(members)?)?)
     }
+}
+
+/// Replaces the checkpoint of the cluster directory on the disk of a node that does not run the group.
+pub(crate) fn install_directory_state(disk: Arc<dyn Disk>, checkpoint: &[u8]) -> io::Result<()> {
+    DirectoryFile::open(disk, Path::new(DIRECTORY_STATE_DIR))?.write(checkpoint)
 }
 
 /// Builds the error for a log entry that this release cannot read.

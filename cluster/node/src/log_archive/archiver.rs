@@ -25,6 +25,7 @@ use bytes::Bytes;
 use fen_base::clock::ProposalClock;
 use fen_base::config::ArchiveConfig;
 use fen_base::entry_batch::{self, PackedCommand};
+use fen_base::error::ServeError;
 use fen_base::peer_request::PeerRequest;
 use fen_book::quantity::NANOSECONDS_PER_SECOND;
 use fen_raft::{CommittedEntry, Executor, GroupError, GroupId, Replica};
@@ -266,7 +267,9 @@ impl LogArchiver {
             let written = self.write_files(state, group).await;
             if status.is_leader && matches!(written, Err(ArchiverError::Gap(_))) {
                 // Another replica may have the missing entries, and can write them only once their file is complete.
-                drop(tokio::time::timeout(IDLE_ENTRY_TIMEOUT, self.propose_idle_entry(group.id())).await);
+                drop(
+                    tokio::time::timeout(IDLE_ENTRY_TIMEOUT, self.router.commit_idle_entry(group.id())).await,
+                );
             }
             written?;
         }
@@ -279,7 +282,7 @@ impl LogArchiver {
         if status.is_leader && state.last_entry.is_none_or(|(_, since)| since.elapsed() >= idle_interval) {
             // If the group cannot commit or leadership has moved, the archive is unharmed and the next round
             // retries.
-            drop(tokio::time::timeout(IDLE_ENTRY_TIMEOUT, self.propose_idle_entry(group.id())).await);
+            drop(tokio::time::timeout(IDLE_ENTRY_TIMEOUT, self.router.commit_idle_entry(group.id())).await);
             // Write immediately: a standby can only advance as far as the least active log is known.
             self.write_files(state, group).await?;
         }
@@ -481,18 +484,21 @@ impl LogArchiver {
     ) -> Result<T, ArchiverError> {
         Ok(self.executor.run_blocking(job).await??)
     }
+}
 
-    async fn propose_idle_entry(&self, group: GroupId) {
+impl ShardRouter {
+    /// Commits an entry that only advances a group's log time. This node must be its leader.
+    pub(crate) async fn commit_idle_entry(&self, group: GroupId) -> Result<(), ServeError> {
         if group == GroupId::DIRECTORY {
-            if let Some(directory) = self.router.directory_group() {
-                let clocks = self.router.clocks();
-                let entry_batch = idle_entry_batch(clocks.next_log_time(), clocks.now());
-                drop(directory.propose(entry_batch).await);
-            }
-        } else if let Some(proposer) = self.router.proposer(group) {
-            let pulse = PeerRequest::SubmitCommand(PackedCommand { kind: PULSE, body: Bytes::new() });
-            drop(proposer.serve(pulse).await);
+            let (directory, clocks) =
+                (self.directory_group().ok_or(ServeError::NotLeader(None))?, self.clocks());
+            return Ok(directory
+                .propose(idle_entry_batch(clocks.next_log_time(), clocks.now()))
+                .await
+                .map(drop)?);
         }
+        let pulse = PeerRequest::SubmitCommand(PackedCommand { kind: PULSE, body: Bytes::new() });
+        self.proposer(group).ok_or(ServeError::NotLeader(None))?.serve(pulse).await.map(drop)
     }
 }
 

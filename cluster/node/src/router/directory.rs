@@ -240,6 +240,7 @@ impl ShardRouter {
             | PeerRequest::Console(_)
             | PeerRequest::CustomerRecords(_)
             | PeerRequest::NodeFiles(_)
+            | PeerRequest::Recovery(_)
             | PeerRequest::HostsShard
             | PeerRequest::Read(_)
             | PeerRequest::StaleRead(_)

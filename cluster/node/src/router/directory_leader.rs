@@ -8,8 +8,9 @@ use crate::access::attach_caller;
 use bytes::Bytes;
 use fen_base::error::ServeError;
 use fen_base::peer_request::PeerRequest;
-use fen_net::{NodeId, StreamKind};
+use fen_net::{HandshakeContext, NodeId, StreamKind};
 use fen_raft::{GroupError, GroupId, Peer};
+use std::time::Duration;
 use tokio::time::Instant;
 
 impl ShardRouter {
@@ -81,5 +82,26 @@ impl ShardRouter {
         let link = self.peer_connections.link_to(node, address, StreamKind::ForwardedRequests);
         let result = self.forward_to_peer(node, &link, GroupId::DIRECTORY, request, PEER_TIMEOUT).await;
         self.decode_response(result.map_err(ServeError::peer_unreachable)?)
+    }
+
+    /// Sends a request that any node serves. Returns `None` if the node does not respond.
+    pub(crate) async fn request_node(
+        &self,
+        node: NodeId,
+        address: &str,
+        request: &PeerRequest,
+        timeout: Duration,
+    ) -> Option<Result<Bytes, ServeError>> {
+        let (link, request) = (
+            self.peer_connections.link_to(node, address, StreamKind::ForwardedRequests),
+            self.encode_request(request),
+        );
+        Some(self.decode_response(
+            self.forward_to_peer(node, &link, GroupId::DIRECTORY, request, timeout).await.ok()?,
+        ))
+    }
+
+    pub(crate) fn handshake_context(&self) -> &HandshakeContext {
+        self.peer_connections.handshake_context()
     }
 }

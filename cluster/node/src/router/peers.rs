@@ -222,6 +222,7 @@ impl ForwardHandler for ShardRouter {
                     Box::pin(router.serve_peer_console_request(&peer_request)).await
                 }
                 Ok(PeerRequest::NodeFiles(request)) => Box::pin(router.serve_node_files(&request)).await,
+                Ok(PeerRequest::Recovery(request)) => Box::pin(router.serve_recovery(&request)).await,
                 Ok(PeerRequest::CustomerRecords(peer_request)) => {
                     Box::pin(router.serve_customers(group, peer_request)).await
                 }

@@ -54,7 +54,7 @@ pub fn loan_or_agreement_kind(command: &[u8]) -> u16 {
 impl ShardLedger {
     /// Returns the current version number of the product that a command registers. It is 0 if the catalog lacks the
     /// product, or if the command registers none.
-    pub(crate) fn product_version_number(&self, command: &[u8]) -> u32 {
+    pub fn product_version_number(&self, command: &[u8]) -> u32 {
         let book = self.storage.book();
         if AgreementCommand::is_agreement_command(command) {
             let Ok(AgreementCommand::PutProduct(product)) = AgreementCommand::decode(command) else {

@@ -18,7 +18,7 @@ use crate::slot_ownership::{
 };
 use bytes::Bytes;
 use fen_book::clearing::{SHARD_NUMBER_MAX, Step, clearing_account, step_id};
-use fen_book::home::{Home, Slots, home};
+use fen_book::home::{Home, SLOTS, Slot, Slots, home};
 use fen_book::quantity::NANOSECONDS_PER_SECOND;
 use fen_book::{
     Account, AccountFlags, AccountId, Amount, Command, CreateTransferStatus as Status, CrossShardFacts,
@@ -67,6 +67,26 @@ impl ShardLedger {
         self.shard_number = number;
         self.apply_slot_ownership();
         self
+    }
+
+    /// Returns the shard to which this one has released customers, until it resumes.
+    pub fn split_destination(&self) -> Option<u32> {
+        let ownership =
+            self.slot_ownership.as_ref().filter(|ownership| ownership.shard == self.shard_number)?;
+        ownership.departing_customers.as_ref().map(|departing| departing.destination_shard)
+    }
+
+    /// Returns whether the shard serves a customer whose slot is not among its own.
+    pub fn serves_foreign_customers(&self, is_own: impl Fn(Slot) -> bool) -> bool {
+        match &self.slot_ownership {
+            Some(ownership) => {
+                let mut slots = (0..SLOTS).filter_map(Slot::from_number);
+                slots.any(|slot| ownership.served_slots.has(slot) && !is_own(slot))
+            }
+            None => {
+                self.served_accounts().filter_map(|account| home(account.id).slot()).any(|slot| !is_own(slot))
+            }
+        }
     }
 
     /// Returns whether this ledger, of the parent or of the child, contains the release of slots to `new_shard`. A copy

@@ -53,6 +53,7 @@ pub(super) fn check_command_decodes(command: &PackedCommand) -> Result<(), Serve
         // The first two are never logged, and only the batcher adds the third.
         ShardCommand::RecoveredReceivablePayment
         | ShardCommand::RecoveredReservation
+        | ShardCommand::RecoveredAccounts
         | ShardCommand::SetCaller => Err(unknown_kind_error(command.kind)),
         ShardCommand::ChangeForwardingRecords => require(
             body.len() <= EVENTS_MAX * ID_ENTRY_BYTES

@@ -1,5 +1,5 @@
 //! The cross-shard balances in a shard's snapshot, recorded when its checkpoint starts. They are used to
-//! check the snapshots of several shards against each other (`gateway/clearing_check.rs`).
+//! check the snapshots of several shards against each other (`balance.rs`).
 
 use crate::books::ShardLedger;
 use crate::cross_shard_transfer::table::{CrossShardStage, CrossShardTransfer};

@@ -50,7 +50,7 @@ const REGRESSION_SEEDS: &str = include_str!("../seeds.txt");
 /// Regression seeds for the two-site simulation.
 const SITE_REGRESSION_SEEDS: &str = include_str!("../site_seeds.txt");
 /// Regression seeds for recoveries after changes of the topology.
-const RECOVERY_REGRESSION_SEEDS: &str = include_str!("../recovery_seeds.txt");
+const LOSS_REGRESSION_SEEDS: &str = include_str!("../loss_seeds.txt");
 
 fn parse_seeds(list: &str) -> impl Iterator<Item = u64> {
     list.lines().filter_map(|line| line.split_whitespace().next()?.parse().ok())
@@ -79,6 +79,8 @@ pub enum SeedFilter {
     TwoSites,
     /// All seeds, combining changes of the topology with a recovery.
     DisasterRecovery,
+    /// All seeds, with combined losses of disks and files.
+    Losses,
 }
 
 impl SeedFilter {
@@ -104,7 +106,8 @@ pub fn run(budget: SeedBudget, from: Option<u64>, jobs: usize, kind: SeedFilter)
     let (regression_seeds, arguments): (_, &[&str]) = match kind {
         SeedFilter::Any | SeedFilter::StaleDiskRestarts => (parse_seeds(REGRESSION_SEEDS), &[]),
         SeedFilter::TwoSites => (parse_seeds(SITE_REGRESSION_SEEDS), &["--sites"]),
-        SeedFilter::DisasterRecovery => (parse_seeds(RECOVERY_REGRESSION_SEEDS), &["--recovery"]),
+        SeedFilter::DisasterRecovery => (parse_seeds(""), &["--recovery"]),
+        SeedFilter::Losses => (parse_seeds(LOSS_REGRESSION_SEEDS), &["--losses"]),
     };
     let new_seeds = (first..).filter(|seed| kind.includes_seed(*seed)).zip(0..count).map(|(seed, _)| seed);
     let (mut totals, mut first_hash) = (SeedTotals::default(), None);

@@ -7,6 +7,7 @@
 //! fen-sim --old-disks --seeds 5    only seeds in which a node restarts from an older disk image
 //! fen-sim --sites 7            a standby site takes over from a lost one; also with --seeds and --minutes
 //! fen-sim --recovery 7         splits and node changes, then a failover, switchover or restore; also with --seeds
+//! fen-sim --losses 7           disks, archive files and backups are destroyed, and the rest is recovered; also with --seeds
 //! fen-sim --failures           a command that fails on every replica of its shard
 //! fen-sim --scripts            the golden scripts on three nodes whose leaders are killed
 //! fen-sim --growth             three nodes join three under load; prints the longest pause
@@ -58,6 +59,9 @@ struct SimOptions {
     /// Splits and node changes, followed by a failover, a switchover or a point-in-time restore.
     #[arg(long, group = "scenario")]
     recovery: bool,
+    /// Any subset of disks, archive files and backups is destroyed, and the cluster is recovered from the rest.
+    #[arg(long, group = "scenario")]
+    losses: bool,
     /// Runs only seeds in which a node restarts from an older disk image.
     #[arg(long, group = "scenario", conflicts_with = "seed")]
     old_disks: bool,
@@ -151,6 +155,7 @@ fn main() -> ExitCode {
         (true, _) => SeedFilter::TwoSites,
         (_, true) => SeedFilter::StaleDiskRestarts,
         _ if options.recovery => SeedFilter::DisasterRecovery,
+        _ if options.losses => SeedFilter::Losses,
         _ => SeedFilter::Any,
     };
     batch::run(budget, options.from, options.jobs, kind)
@@ -171,6 +176,7 @@ fn run_single_seed(seed: u64, options: &SimOptions) -> ExitCode {
     let run = match (options.sites, options.recovery) {
         (true, _) => sites::run,
         (_, true) => sites::recovery::run,
+        _ if options.losses => sites::recovery::run_losses,
         _ => run::run,
     };
     let result = std::thread::spawn(move || run(seed, verbose)).join();

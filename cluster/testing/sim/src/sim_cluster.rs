@@ -350,6 +350,7 @@ impl SimCluster {
             audit: AuditConfig::default(),
             ids_unique_per_shard: false,
             zone: None,
+            backup: None,
             balancer: self.balancer_config.clone(),
         }
     }

@@ -217,6 +217,11 @@ impl TwoSiteRun {
         self.sites.push(site);
     }
 
+    fn acknowledged_count(&self) -> u64 {
+        let history = self.client_context.history.lock().unwrap_or_else(PoisonError::into_inner);
+        history.transfers.iter().filter(|order| order.response.is_some()).count() as u64
+    }
+
     fn now_ms(&self) -> u64 {
         self.trace.elapsed_ms()
     }
@@ -467,8 +472,7 @@ async fn run_scenario(seed: u64, trace: &RunTrace) -> Result<u64, String> {
         sim.trace.record_coverage("payments were lost with a site");
     }
     sim.restart_first_site(&failover.feed, &missing).await?;
-    let history = sim.client_context.history.lock().unwrap_or_else(PoisonError::into_inner);
-    Ok(history.transfers.iter().filter(|order| order.response.is_some()).count() as u64)
+    Ok(sim.acknowledged_count())
 }
 
 /// Runs a seed on this thread, with its own virtual clock.

@@ -56,10 +56,12 @@ fn failover_and_restore_work_after_shard_splits() {
     }
 }
 
-/// A shard that has lost its quorum is recovered, and every cross-shard transfer has both sides.
+/// The groups that have lost their quorum are recovered, and every cross-shard transfer has both sides.
 #[test]
-fn lost_shard_is_reconciled_with_the_others() {
-    simulate(&["--recovery", "27"]);
+fn lost_groups_are_recovered_from_what_survives() {
+    for seed in ["1", "2"] {
+        simulate(&["--losses", seed]);
+    }
 }
 
 fn fixture(name: &str) -> String {

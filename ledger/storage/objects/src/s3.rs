@@ -37,6 +37,8 @@ pub(crate) struct S3Settings {
     secret_key: String,
     session_token: Option<String>,
     ca_bundle_path: Option<PathBuf>,
+    /// Whether the bucket's name goes before the endpoint's host name, instead of into the path.
+    is_virtual_hosted: bool,
 }
 
 impl S3Settings {
@@ -66,6 +68,8 @@ impl S3Settings {
             secret_key: required("AWS_SECRET_ACCESS_KEY")?,
             session_token: header("AWS_SESSION_TOKEN")?,
             ca_bundle_path: optional("AWS_CA_BUNDLE").map(PathBuf::from),
+            is_virtual_hosted: optional("AWS_VIRTUAL_HOSTED_STYLE_REQUEST")
+                .is_some_and(|value| value == "true"),
         })
     }
 }
@@ -129,9 +133,11 @@ impl S3Bucket {
         prefix: &str,
         read_timeout: Option<Duration>,
     ) -> io::Result<Self> {
+        let separator = if settings.is_virtual_hosted { format!("://{name}.") } else { "://".to_owned() };
         let mut builder = AmazonS3Builder::new()
             .with_bucket_name(name)
-            .with_endpoint(settings.endpoint.as_str())
+            .with_endpoint(settings.endpoint.replacen("://", &separator, 1))
+            .with_virtual_hosted_style_request(settings.is_virtual_hosted)
             .with_region(settings.region.as_str())
             .with_access_key_id(settings.access_key.as_str())
             .with_secret_access_key(settings.secret_key.as_str())

@@ -175,9 +175,7 @@ impl From<BackupError> for Failure {
         match error {
             BackupError::Client(error) => error.into(),
             BackupError::File { .. } => Self::unreachable(error.to_string()),
-            BackupError::InvalidRequest(reason) | BackupError::LogIncomplete(reason) => {
-                Self::rejected(reason)
-            }
+            BackupError::InvalidRequest(reason) => Self::rejected(reason),
             BackupError::Corrupt(_) => Self::rejected(error).with_help(
                 "fen cluster backup --check copies it again while the cluster runs; otherwise use another \
                  backup or copy",
@@ -251,13 +249,7 @@ pub(super) fn back_up(options: &ClusterBackupArguments, json: bool) -> Result<Ex
         }
     })?;
     bar.finish_and_clear();
-    // Defects of earlier backups are reported below and do not affect this backup.
-    let report = wire::BackupCompletedRequest {
-        at_ms,
-        is_checked: result.shard_inconsistencies.is_empty() && result.lacks.is_empty(),
-        manifest: location.join(&result.manifest_name).display().to_string(),
-        logs: result.logs.clone(),
-    };
+    let report = result.report(&location, at_ms);
     let notified = block_on(notify_nodes_of_backup(&options.reach, &report));
     if let Err(error) = notified {
         eprintln!("fen: the backup is complete, but no node could be notified: {error}");

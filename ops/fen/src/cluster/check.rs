@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 #[command(after_help = "Example:
   fen cluster check --endpoint 127.0.0.1:7001 --certificates fen-dev
 
-It checks zones, certificates, roles, the log archive, the backup and its key, suspense accounts, and all that `fen cluster status` checks,
+It checks zones, certificates, roles, the log archive, the backups and their key, the last trial restore, and all that `fen cluster status` checks,
 such as clocks and disk space. Exit codes: 0 fit for production, 1 something is missing.")]
 pub(super) struct CheckClusterArguments {
     #[command(flatten)]
@@ -26,7 +26,7 @@ pub(super) fn run(options: &CheckClusterArguments, json: bool) -> Result<Exit, F
                 Failure::rejected("this node belongs to no cluster").with_help("see fen cluster status")
             );
         }
-        Ok(status.production_findings(&options.reach.create_client()?).await)
+        Ok(status.production_findings())
     })?;
     let list = findings
         .iter()

@@ -15,14 +15,16 @@ const NODE_CONFIG_TEMPLATE: &str = include_str!("../../../deploy/node.toml");
 /// The template's placeholders for the machine's address and the cluster id.
 const ADDRESS_PLACEHOLDER: &str = "10.0.0.1";
 const CLUSTER_ID_PLACEHOLDER: &str = "00000000000000000000000000000000";
-/// The template's data directory, and its archive section, which is commented out.
+/// The template's data directory, and its settings that are commented out.
 const DATA_PLACEHOLDER: &str = "\"/var/lib/fen\"";
 const ARCHIVE_PLACEHOLDER: &str = "# [archive]\n# directory = \"/mnt/archive/fen\"";
+const BACKUP_PLACEHOLDER: &str = "# [backup]\n# directory = \"/backup/fen\"";
+const ZONE_PLACEHOLDER: &str = "# zone = \"rack-1\"";
 
 /// Write the configurations and certificates of a new cluster: one directory for each machine.
 #[derive(Args, Debug)]
 #[command(after_help = "Example, on a machine where no node runs:
-  fen cluster prepare bank 10.0.0.1 10.0.0.2 10.0.0.3
+  fen cluster prepare bank 10.0.0.1 10.0.0.2 10.0.0.3 --zones a,b,c --archive s3://bank/logs --backups s3://bank/backups
   for n in 1 2 3; do scp bank/node-$n/* 10.0.0.$n:/etc/fen/; done
   for n in 1 2 3; do ssh 10.0.0.$n systemctl enable --now fen; done
   fen cluster init bank/node-*/node.toml
@@ -42,6 +44,12 @@ pub(super) struct PrepareClusterArguments {
     /// Enable the log archive, in a directory that all nodes share or at an s3:// URL.
     #[arg(long, value_name = "FOLDER")]
     archive: Option<String>,
+    /// Schedule backups and trial restores, in a directory that all nodes share or at an s3:// URL.
+    #[arg(long, value_name = "FOLDER")]
+    backups: Option<String>,
+    /// The failure domain of each machine, in the same order and separated by commas.
+    #[arg(long, value_name = "NAME", value_delimiter = ',')]
+    zones: Vec<String>,
 }
 
 /// Runs the command.
@@ -66,16 +74,26 @@ pub(super) fn prepare_cluster(options: &PrepareClusterArguments, json: bool) -> 
     if !options.data_dir.starts_with('/') {
         return Err(Failure::usage("--data-dir must be an absolute path"));
     }
-    let archive = options.archive.as_deref();
-    if archive.is_some_and(|archive| !archive.starts_with('/') && !archive.starts_with("s3://")) {
-        return Err(Failure::usage("--archive must be an absolute path or an s3:// URL"));
+    let (archive, backups) = (options.archive.as_deref(), options.backups.as_deref());
+    for (option, location) in [("archive", archive), ("backups", backups)] {
+        if location.is_some_and(|location| !location.starts_with('/') && !location.starts_with("s3://")) {
+            return Err(Failure::usage(format!("--{option} must be an absolute path or an s3:// URL")));
+        }
+    }
+    if ![0, options.hosts.len()].contains(&options.zones.len()) {
+        return Err(Failure::usage("--zones needs one name for each machine"));
     }
     let cluster = uuid::Uuid::new_v4().simple().to_string();
     let authority = CaDirectory::open_or_create(&dir.join("authority"))?;
+    let mut zones = options.zones.iter();
     for (node, host) in (1..).zip(&options.hosts) {
         let node_dir = dir.join(format!("node-{node}"));
         let file = node_dir.join("node.toml");
-        let text = fill_storage_paths(&render_config(&cluster, node, host), &options.data_dir, archive);
+        let mut text =
+            fill_storage_paths(&render_config(&cluster, node, host), &options.data_dir, [archive, backups]);
+        if let Some(zone) = zones.next() {
+            text = text.replace(ZONE_PLACEHOLDER, &format!("zone = {}", json!(zone)));
+        }
         std::fs::create_dir_all(node_dir)
             .and_then(|()| std::fs::write(&file, text))
             .map_err(file_failure(&file))?;
@@ -123,11 +141,17 @@ fn render_config(cluster: &str, node: u64, host: &str) -> String {
     }
 }
 
-/// Sets a configuration's data directory and log archive. A JSON string is also a valid TOML string.
-fn fill_storage_paths(config: &str, data_dir: &str, archive: Option<&str>) -> String {
-    let text = config.replace(DATA_PLACEHOLDER, &json!(data_dir).to_string());
-    let Some(archive) = archive else { return text };
-    text.replace(ARCHIVE_PLACEHOLDER, &format!("[archive]\ndirectory = {}", json!(archive)))
+/// Sets a configuration's data directory, log archive and backups. A JSON string is also a valid TOML string.
+fn fill_storage_paths(config: &str, data_dir: &str, [archive, backups]: [Option<&str>; 2]) -> String {
+    let mut text = config.replace(DATA_PLACEHOLDER, &json!(data_dir).to_string());
+    for (placeholder, section, location) in
+        [(ARCHIVE_PLACEHOLDER, "archive", archive), (BACKUP_PLACEHOLDER, "backup", backups)]
+    {
+        if let Some(location) = location {
+            text = text.replace(placeholder, &format!("[{section}]\ndirectory = {}", json!(location)));
+        }
+    }
+    text
 }
 
 #[cfg(test)]
@@ -161,12 +185,16 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let file = dir.path().join("node.toml");
         for archive in [None, Some("/mnt/logs"), Some("s3://bank/logs")] {
-            let text =
-                fill_storage_paths(&render_config(&"5".repeat(32), 1, "10.1.2.3"), "/srv/\"fen\"", archive);
+            let text = fill_storage_paths(
+                &render_config(&"5".repeat(32), 1, "10.1.2.3"),
+                "/srv/\"fen\"",
+                [archive; 2],
+            );
             std::fs::write(&file, text).unwrap();
             let config = Config::read(&file).unwrap();
             assert_eq!(config.data_dir, PathBuf::from("/srv/\"fen\""));
             assert_eq!(config.archive.map(|archive| archive.directory), archive.map(PathBuf::from));
+            assert_eq!(config.backup.map(|backup| backup.directory), archive.map(PathBuf::from));
         }
     }
 }

@@ -34,7 +34,7 @@ const ONE_SIDED_TRANSFER_ADVICE: &str = "CROSS-SHARD TRANSFERS ARE BOOKED ON ONL
 
 /// The advice printed if a shard lacks state on which another shard relies.
 const BROKEN_REFERENCE_ADVICE: &str = "A SHARD LACKS LENDING DATA THAT ANOTHER SHARD RELIES ON. Replacing a node does not repair this. If a \
-     shard was recovered, follow \"Settle what was lost\" in the runbook LostShard. Otherwise keep all nodes' disks as they \
+     shard was recovered, follow \"Settle what was lost\" in the runbook Recovery. Otherwise keep all nodes' disks as they \
      are and report the problem.";
 
 /// The advice printed if customer records have no keys.
@@ -176,6 +176,24 @@ fn skipped_command(command: &wire::SkippedCommandReport) -> SkippedCommandReport
 /// Verifies a cluster and returns the merged audit and the digests of its shards.
 pub(crate) async fn audit_cluster(client: &Client) -> Result<(Audit, String), Failure> {
     merge_replica_audits(&client.verify(&|_loans| ()).await?)
+}
+
+/// Verifies a cluster as `fen verify` does, and returns the errors.
+pub(crate) async fn verify_quietly(reach: &ClusterArgs) -> Result<Vec<String>, Failure> {
+    let (reply, _notes, _findings) =
+        reach.client_with_timeout(CLUSTER_VERIFY_TIMEOUT)?.verify_with_findings(&|_loans| ()).await?;
+    let (mut audit, digest) = merge_replica_audits(&reply)?;
+    let report = VerifyReport {
+        audit: &audit,
+        notes: &[],
+        skipped_commands: &[],
+        digest: &digest,
+        elapsed_seconds: 0.0,
+    };
+    if audit.faults.is_empty() && !report.has_passed() {
+        audit.faults.push("debits differ from credits".to_owned());
+    }
+    Ok(audit.faults)
 }
 
 /// Merges the totals of one replica per shard with the errors of all replicas.

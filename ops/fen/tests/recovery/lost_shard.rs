@@ -1,4 +1,4 @@
-//! `fen cluster recover-shard` when the log archive lacks the shard's last payments.
+//! `fen cluster recover` when the log archive lacks the shard's last payments.
 
 use super::{CLUSTER_ID, copy_tree, edit_config, stderr};
 use crate::nodes::{Nodes, wait_until};
@@ -142,76 +142,48 @@ impl ShardedBank {
         fs::rename(self.nodes.directory().join(copy), self.archived_log()).unwrap();
     }
 
-    /// Replaces node 3 with node 4, and stops that node for the recovery.
-    async fn replace_lost_node(&mut self) {
-        self.add(4);
-        self.succeed("cluster replace-node --lost 3 node-4.toml --detach");
-        wait_until("node 4 is a voter of the healthy groups", async || {
-            let status = self.status();
-            (0..2).all(|group| status["groups"][group]["voters"] == json!([1, 2, 4]))
-        })
-        .await;
-        self.nodes.kill(4);
+    /// Gives up node 3. The command verifies the result.
+    fn recover(&self, options: &str) -> Value {
+        self.succeed(format!("cluster recover --lost 3 --accept-data-loss {options}").trim_end())
     }
 }
 
 #[tokio::test]
-async fn a_shard_is_rebuilt_from_its_checkpoint_and_then_with_a_suspense_account() {
+async fn a_payment_that_lacks_its_lost_deposit_goes_to_a_suspense_account() {
     let mut bank = ShardedBank::new();
     let (healthy, lost) = (bank.account_ids_on_shard(1), bank.account_ids_on_shard(2));
-    let (payee, payer, suspense) = (healthy[0].as_str(), lost[0].as_str(), lost[1].as_str());
+    let (payee, payer) = (healthy[0].as_str(), lost[0].as_str());
     for account in [payer, payee] {
         bank.succeed(&format!("account open {account} --currency JPY"));
     }
-    for account in [CASH_ACCOUNT, suspense] {
-        bank.succeed(&format!("account open {account} --currency JPY --bank"));
-    }
+    bank.succeed(&format!("account open {CASH_ACCOUNT} --currency JPY --bank"));
+    bank.pay(1..2, (CASH_ACCOUNT, payer), 100);
+    assert_eq!(bank.succeed("cluster recover")["groups"], json!([]));
 
-    // Only the replica's checkpoint has these deposits: its log is purged, and the archive ends before them.
     bank.back_up("first").await;
-    bank.pay(1..2, (CASH_ACCOUNT, payer), 1_000);
-    let deposited_at = bank.status()["groups"][2]["last_index"].as_u64().unwrap();
-    bank.await_archived().await;
-    bank.pay(1_000..1_300, (CASH_ACCOUNT, payer), 1);
-    wait_until("the log is purged", async || {
-        bank.status()["groups"][2]["purged_index"].as_u64() > Some(deposited_at)
-    })
-    .await;
-    bank.pay(2..3, (payer, payee), 1_200);
-    bank.lose_archived_tail("first");
-    let recovered = bank.succeed("cluster recover-shard backup node-3.toml --shard 2 --accept-data-loss");
-    assert_eq!((&recovered["source"], &recovered["suspended"]), (&json!("replica"), &json!([])));
-    bank.nodes.start(3);
-    bank.await_health().await;
-    assert_eq!((bank.balance(payer), bank.balance(payee)), (100, 1_200));
-
-    // The replica is lost too. The payee keeps a payment that was funded by a lost deposit.
-    bank.back_up("second").await;
     bank.pay(3..4, (CASH_ACCOUNT, payer), 5_000);
     bank.pay(4..5, (payer, payee), 4_000);
-    bank.lose_archived_tail("second");
-    bank.replace_lost_node().await;
-    let recover = "cluster recover-shard backup node-4.toml --shard 2 --accept-data-loss";
-    assert!(bank.rejected(recover).contains("--suspense"));
-    assert!(bank.rejected(&format!("{recover} --suspense {payee}")).contains("is not on shard 2"));
-    // A shard that took part in a split must also accept an account that all shards share.
-    let report =
-        bank.run(&format!("cluster recover-shard backup node-4.toml --shard 2 --suspense {CASH_ACCOUNT}"));
-    assert!(stderr(&report).contains("nothing was changed"), "{}", stderr(&report));
-    let recovered = bank.succeed(&format!("{recover} --suspense {suspense}"));
-    let suspended = recovered["suspended"].as_array().unwrap();
-    assert_eq!(
-        suspended.iter().map(|one| [&one["id"], &one["amount"]]).collect::<Vec<_>>(),
-        [[&json!("4"), &json!("4000")]]
-    );
-    bank.nodes.start(4);
-    bank.await_health().await;
-    bank.succeed("verify");
-    assert_eq!([payer, payee, suspense].map(|account| bank.balance(account)), [100, 5_200, -4_000]);
+    bank.lose_archived_tail("first");
+    assert!(bank.rejected("cluster recover --accept-data-loss").contains("name it with --lost"));
+    assert!(bank.rejected("cluster recover --lost 2,3").contains("node 2 responds"));
+    assert!(bank.rejected(&format!("cluster recover --suspense {payee}")).contains("is on no lost shard"));
+    let plan = bank.run("cluster recover");
+    assert!(stderr(&plan).contains("--lost 3 --accept-data-loss"), "{}", stderr(&plan));
+    let (plan, recovered): (Value, _) = (serde_json::from_slice(&plan.stdout).unwrap(), bank.recover(""));
+    for field in ["groups", "reconciled", "suspended"] {
+        assert_eq!(plan[field], recovered[field], "{field}");
+    }
+    assert_eq!(bank.recover(""), recovered, "an interrupted command gets its report");
+    let [suspended] = &recovered["suspended"].as_array().unwrap()[..] else { panic!("{recovered}") };
+    assert_eq!([&suspended["id"], &suspended["amount"]], ["4", "4000"]);
+    let suspense = suspended["suspense_account_id"].as_str().unwrap();
+    assert_eq!([payer, payee, suspense].map(|account| bank.balance(account)), [100, 4_000, -4_000]);
 
     bank.pay(3..4, (CASH_ACCOUNT, payer), 5_000);
     bank.pay(5..6, (payer, suspense), 4_000);
-    assert_eq!([payer, payee, suspense].map(|account| bank.balance(account)), [1_100, 5_200, 0]);
+    assert_eq!([payer, payee, suspense].map(|account| bank.balance(account)), [1_100, 4_000, 0]);
+    let returned = bank.nodes.run(&["start", "--config", "node-3.toml"]);
+    assert!(stderr(&returned).contains("a recovery has given up node 3"), "{}", stderr(&returned));
 }
 
 /// Only a verified reversal can debit a blocked customer. The same check decides whether a takings loan refunds its share.
@@ -237,12 +209,8 @@ async fn the_reversal_of_a_posted_reservation_is_recovered_as_a_reversal() {
         assert!(response.contains("\"created\""), "{response}");
     }
     bank.lose_archived_tail("first");
-    bank.replace_lost_node().await;
-    let recovered = bank.succeed("cluster recover-shard backup node-4.toml --shard 2 --accept-data-loss");
+    let recovered = bank.recover("");
     assert_eq!(recovered["suspended"], json!([]));
-    bank.nodes.start(4);
-    bank.await_health().await;
-    bank.succeed("verify");
     assert_eq!([payer, payee].map(|account| bank.balance(account)), [0, 0]);
 }
 
@@ -273,12 +241,8 @@ async fn a_reversal_is_recovered_although_its_rejected_attempt_is_lost() {
         assert!(response.contains(&format!("\"{status}\"")), "{response}");
     }
     bank.lose_archived_tail("first");
-    bank.replace_lost_node().await;
-    let recovered = bank.succeed("cluster recover-shard backup node-4.toml --shard 2 --accept-data-loss");
+    let recovered = bank.recover("");
     assert_eq!(recovered["suspended"], json!([]));
-    bank.nodes.start(4);
-    bank.await_health().await;
-    bank.succeed("verify");
     assert_eq!([payer, payee].map(|account| bank.balance(account)), [0, 0]);
 }
 
@@ -316,20 +280,16 @@ async fn a_recovered_shard_keeps_the_loan_ids_guarantees_and_limits_of_other_sha
     }
     assert_eq!(bank.balance(guarantor), 1_200);
     bank.lose_archived_tail("first");
-    bank.replace_lost_node().await;
-    bank.succeed("cluster recover-shard backup node-4.toml --shard 2 --accept-data-loss");
-    bank.nodes.start(4);
-    bank.await_health().await;
-    bank.succeed("verify");
+    bank.recover("");
 
     assert_eq!(bank.balance(guarantor), 1_200);
     assert_ne!(bank.execute_status(&payment(4, 501)), "created");
     assert_eq!(bank.execute_status(&payment(5, 500)), "created");
     assert_eq!(bank.execute_status(&disburse(6, &lost[2], guarantor, 801)), "exceeds_exposure");
     assert_eq!(bank.execute_status(&disburse(7, &lost[2], guarantor, 800)), "created");
-    // The new node has not cached the loan's owner.
+    // The restarted node has not cached the loan's owner.
     let lookup = format!("{}\n", json!({"op": "lookup_loans", "ids": [loan]}));
-    let found = Nodes::exec(&["--endpoint", &bank.nodes.endpoints(&[4]).join(",")], &lookup);
+    let found = Nodes::exec(&["--endpoint", &bank.nodes.endpoints(&[1]).join(",")], &lookup);
     assert_eq!(serde_json::from_str::<Value>(&found).unwrap()["results"][0]["account_id"], borrower);
 }
 
@@ -363,13 +323,7 @@ async fn a_recovered_shard_repeats_its_side_of_loan_payments() {
     let lookup = format!("{}\n", json!({"op": "lookup_loans", "ids": [1, 2]}));
     let loans = bank.exec(&lookup);
     bank.lose_archived_tail("first");
-    bank.replace_lost_node().await;
-    bank.succeed(&format!(
-        "cluster recover-shard backup node-4.toml --shard 2 --accept-data-loss --suspense {suspense}"
-    ));
-    bank.nodes.start(4);
-    bank.await_health().await;
-    bank.succeed("verify");
+    bank.recover(&format!("--suspense {suspense}"));
     for command in &payments {
         assert_eq!(bank.execute_status(command), "exists", "{command}");
     }
@@ -392,10 +346,7 @@ async fn a_recovered_shard_rejects_the_ids_that_other_shards_have_registered_on_
     bank.back_up("first").await;
     assert_eq!(bank.execute_status(&payment(&healthy[0])), "created");
     bank.lose_archived_tail("first");
-    bank.replace_lost_node().await;
-    bank.succeed("cluster recover-shard backup node-4.toml --shard 2 --accept-data-loss");
-    bank.nodes.start(4);
-    bank.await_health().await;
+    bank.recover("");
     assert_eq!(bank.execute_status(&payment(&lost[0])), "id_used_by_another_payer");
     assert_eq!(bank.execute_status(&payment(&healthy[0])), "exists");
     assert_eq!(bank.balance(CASH_ACCOUNT), 5);
@@ -428,10 +379,7 @@ async fn a_repeated_day_end_pays_no_receivable_or_recourse_twice() {
     assert_eq!(bank.execute_status(&day_end("2026-05-01")), "created");
     assert_eq!(accounts.map(|account| bank.balance(account)), [0, 800, 500]);
     bank.lose_archived_tail("first");
-    bank.replace_lost_node().await;
-    bank.succeed("cluster recover-shard backup node-4.toml --shard 2 --accept-data-loss");
-    bank.nodes.start(4);
-    bank.await_health().await;
+    bank.recover("");
     assert_eq!(bank.execute_status(&day_end("2026-05-02")), "created");
     assert_eq!(accounts.map(|account| bank.balance(account)), [0, 800, 500]);
     bank.pay(3..4, (CASH_ACCOUNT, debtor), 1_000);
@@ -442,28 +390,21 @@ async fn a_repeated_day_end_pays_no_receivable_or_recourse_twice() {
 
 /// Shards 2 and 3 are lost with their only node. The archive has only the payee's side of a payment between them.
 #[tokio::test]
-async fn two_lost_shards_are_recovered_in_either_order() {
-    for order in [[2, 3], [3, 2]] {
-        let mut bank = ShardedBank::new();
-        bank.succeed("cluster add-shard --nodes 3 --from 1");
-        let (payer, payee) = (bank.account_ids_on_shard(2).remove(0), bank.account_ids_on_shard(3).remove(0));
-        bank.succeed(&format!("account open {payer} --currency JPY --bank"));
-        bank.succeed(&format!("account open {payee} --currency JPY"));
-        bank.back_up("first").await;
-        bank.pay(1..2, (&payer, &payee), 70);
-        bank.await_archived().await;
-        bank.lose_archived_tail("first");
-        bank.replace_lost_node().await;
-        for shard in order {
-            bank.succeed(&format!(
-                "cluster recover-shard backup node-4.toml --shard {shard} --accept-data-loss"
-            ));
-        }
-        bank.nodes.start(4);
-        bank.await_health().await;
-        bank.succeed("verify");
-        assert_eq!([&payer, &payee].map(|account| bank.balance(account)), [-70, 70], "{order:?}");
-    }
+async fn two_lost_shards_are_recovered_together_on_a_node_that_was_stopped() {
+    let mut bank = ShardedBank::new();
+    bank.succeed("cluster add-shard --nodes 3 --from 1");
+    let (payer, payee) = (bank.account_ids_on_shard(2).remove(0), bank.account_ids_on_shard(3).remove(0));
+    bank.succeed(&format!("account open {payer} --currency JPY --bank"));
+    bank.succeed(&format!("account open {payee} --currency JPY"));
+    bank.back_up("first").await;
+    bank.pay(1..2, (&payer, &payee), 70);
+    bank.await_archived().await;
+    bank.lose_archived_tail("first");
+    bank.nodes.kill(1);
+    let recovered = bank.recover("backup node-1.toml --shard 2");
+    assert_eq!((&recovered["source"], &recovered["reconciled"][0]["id"]), (&json!("archive"), &json!("1")));
+    bank.nodes.start(1);
+    assert_eq!([&payer, &payee].map(|account| bank.balance(account)), [-70, 70]);
 }
 
 #[tokio::test]

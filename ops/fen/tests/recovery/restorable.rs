@@ -105,11 +105,13 @@ async fn a_damaged_backup_is_reported_until_the_next_one() {
     wait_until("the node archives its logs", async || !findings().contains(&"no_archive".to_owned())).await;
     assert_eq!(
         findings(),
-        ["too_few_zones", "plaintext", "roles_not_closed", "no_backup", "no_suspense_account"]
+        ["too_few_zones", "plaintext", "roles_not_closed", "no_backup_schedule", "no_backup"]
     );
-    bank.run("account open ffffffff-ffff-ffff-0000-0000000f2241 --currency JPY --bank");
     bank.run("cluster backup backup");
-    assert_eq!(findings(), ["too_few_zones", "plaintext", "roles_not_closed"]);
+    assert_eq!(
+        findings(),
+        ["too_few_zones", "plaintext", "roles_not_closed", "no_backup_schedule", "no_trial_restore"]
+    );
 
     for is_removed in [true, false] {
         for page in bank.files("backup/pages") {

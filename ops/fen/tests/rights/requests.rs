@@ -434,6 +434,7 @@ pub(super) fn request_for(operation: Operation, subject: RequestTargets) -> Oper
         | Op::Found
         | Op::Restart
         | Op::Diagnose
+        | Op::RecoverCluster
         | Op::SwitchSites
         | Op::Archive
         | Op::BackUp

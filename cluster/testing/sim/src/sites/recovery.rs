@@ -5,7 +5,8 @@
 //! recovered shard's records are a prefix of the real shard's, field by field; a switchover loses nothing; and a restore
 //! contains what was acknowledged before its point in time and nothing that was requested after it.
 
-mod lost_shard;
+mod damage;
+mod losses;
 mod suspense;
 mod topology;
 
@@ -45,8 +46,6 @@ enum RecoveryKind {
     Failover,
     Switchover,
     Restore,
-    /// One shard loses its quorum; see `lost_shard.rs`.
-    Shard,
 }
 
 /// The records of each shard, in order.
@@ -304,15 +303,13 @@ impl TwoSiteRun {
 }
 
 async fn run_recovery_scenario(directory: &Path, seed: u64, trace: &RunTrace) -> Result<u64, String> {
-    let mut sim = TwoSiteRun::bootstrap(seed, trace.clone()).await;
-    let client = |number| SimClient::new(seed, number, sim.client_context.clone());
-    let clients: Vec<_> = (1..=3).map(|number| tokio::spawn(client(number).run(u64::MAX))).collect();
+    let (mut sim, clients) = start_with_clients(seed, trace).await;
     let recovery =
-        [RecoveryKind::Failover, RecoveryKind::Switchover, RecoveryKind::Restore, RecoveryKind::Shard]
+        [RecoveryKind::Failover, RecoveryKind::Switchover, RecoveryKind::Restore, RecoveryKind::Restore]
             [sim.rng.random_index(4)];
     let pause = sim.rng.random_duration(100, 1_000);
     sim.supervise_for(pause).await;
-    if matches!(recovery, RecoveryKind::Restore | RecoveryKind::Shard) {
+    if recovery == RecoveryKind::Restore {
         sim.take_backup(directory).await;
     } else {
         sim.start_standby_in(directory).await?;
@@ -336,19 +333,40 @@ async fn run_recovery_scenario(directory: &Path, seed: u64, trace: &RunTrace) ->
     match recovery {
         RecoveryKind::Failover => sim.recover_by_failover(&clients).await?,
         RecoveryKind::Switchover => sim.recover_by_switchover(&clients).await?,
-        RecoveryKind::Shard => sim.recover_lost_shard(directory, &clients).await?,
         RecoveryKind::Restore => sim.recover_by_restore(directory, requested_ms + delay_ms, &clients).await?,
     }
-    let history = sim.client_context.history.lock().unwrap_or_else(PoisonError::into_inner);
-    Ok(history.transfers.iter().filter(|order| order.response.is_some()).count() as u64)
+    Ok(sim.acknowledged_count())
+}
+
+async fn start_with_clients(seed: u64, trace: &RunTrace) -> (TwoSiteRun, Vec<JoinHandle<()>>) {
+    let sim = TwoSiteRun::bootstrap(seed, trace.clone()).await;
+    let client = |number| SimClient::new(seed, number, sim.client_context.clone());
+    let clients = (1..=3).map(|number| tokio::spawn(client(number).run(u64::MAX))).collect();
+    (sim, clients)
 }
 
 /// Runs a seed on this thread, with its own virtual clock.
 pub fn run(seed: u64, verbose: bool) -> RunOutcome {
+    run_in_scratch_directory(seed, verbose, async |directory, trace| {
+        run_recovery_scenario(directory, seed, trace).await
+    })
+}
+
+/// Like [`run`], for the combined losses of `losses.rs`.
+pub fn run_losses(seed: u64, verbose: bool) -> RunOutcome {
+    run_in_scratch_directory(seed, verbose, async |directory, trace| {
+        let (mut sim, clients) = start_with_clients(seed, trace).await;
+        sim.lose_and_recover(directory, clients).await.map(|()| sim.acknowledged_count())
+    })
+}
+
+fn run_in_scratch_directory(
+    seed: u64,
+    verbose: bool,
+    scenario: impl AsyncFnOnce(&Path, &RunTrace) -> Result<u64, String>,
+) -> RunOutcome {
     let directory = super::scratch_directory(seed);
-    let outcome = super::simulate_scenario(seed, verbose, async |trace| {
-        run_recovery_scenario(&directory, seed, trace).await
-    });
+    let outcome = super::simulate_scenario(seed, verbose, async |trace| scenario(&directory, trace).await);
     drop(std::fs::remove_dir_all(&directory));
     outcome
 }

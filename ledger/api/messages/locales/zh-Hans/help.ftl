@@ -467,8 +467,7 @@ help-fen-cluster-restore =
 help-fen-cluster-archive =
     .arg-key-command = { -key-command }
 
-help-fen-cluster-recover-shard =
-    .arg-key-command = { -key-command }
+help-fen-cluster-recover =
     .arg-endpoint = { -endpoint }
     .arg-certificates = { -certificates }
 

@@ -28,4 +28,5 @@ problem-upgrade_unfinished = 有节点支持比集群更新的规则。请完成
 problem-no_archive = 有节点没有日志归档。请配置日志归档。
 problem-no_backup = 最近两天没有经过校验的备份。请立即备份。
 problem-backup_unwatched = 没有节点能读取并检查最近的备份。请配置备份密钥。
-problem-no_suspense_account = 有币种缺少恢复分片所需的暂记账户。请开立该账户。
+problem-no_backup_schedule = 有节点未配置定期备份。请在每个节点上设置 [backup]。
+problem-no_trial_restore = 最近五周没有做过试恢复。请配置定期备份。

@@ -281,6 +281,7 @@ term-transfer_leader = 移交主导权
 term-restart = 重启
 term-diagnose = 收集诊断信息
 term-change_members = 变更节点
+term-recover_cluster = 恢复集群
 term-switch_sites = 切换站点
 term-upgrade = 升级
 term-archive = 归档

@@ -12,8 +12,7 @@ pub enum WalError {
     /// Bytes that were once durable differ from what was written.
     #[error(
         "{file} is corrupt at byte {offset}: {reason}. Nothing was changed. Do not edit or remove \
-         the file. Replace a cluster's node with fen cluster replace-node, or restore an embedded ledger \
-         from a backup"
+         the file. A cluster's node repairs it from its peers; restore an embedded ledger from a backup"
     )]
     Corrupt {
         /// The corrupt file.

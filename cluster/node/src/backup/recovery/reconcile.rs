@@ -9,20 +9,24 @@
 //! An outgoing reservation on a suspense account is voided unless it was posted. Its customer cannot post it, and on a
 //! split shard it would never expire, because no slot owns it.
 
+use super::report::RecoveredTransfer;
 use super::steps::{LostShardStep, has_posted};
 use crate::directory::Directory;
 use bytes::Bytes;
 use data_encoding::HEXLOWER;
 use fen_api::records;
 use fen_base::entry_batch::PackedCommand;
-use fen_book::agreement::command::AgreementCommand;
 use fen_book::clearing::{Step, is_clearing, step_id};
+use fen_book::home::{Home, Slots, home};
 use fen_book::reversal::{earlier_attempt_ids, reversed_payment_id};
 use fen_book::{
-    AccountId, Amount, CreateTransferStatus as Status, Timestamp, Transfer, TransferFlags, TransferId,
+    Account, AccountId, Amount, Code, CreateTransferStatus as Status, LedgerCode, Timestamp, Transfer,
+    TransferFlags, TransferId,
 };
 use fen_raft::GroupId;
 use fen_shard::books::ShardLedger;
+use fen_shard::books::products::loan_or_agreement_kind;
+use fen_shard::books::split_command::SplitCommand;
 use fen_shard::cross_shard_transfer::steps::{self, EventDisposition, LegDecision, LegEnd};
 use fen_shard::cross_shard_transfer::table::{CrossShardStage, CrossShardTransfer};
 use fen_shard::kind;
@@ -34,15 +38,91 @@ use zerocopy::{FromBytes as _, IntoBytes as _};
 
 const BALANCING_FLAGS: TransferFlags = TransferFlags::BALANCING_DEBIT.with(TransferFlags::BALANCING_CREDIT);
 
-/// A cross-shard transfer whose side on the recovered shard was repeated.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct RecoveredTransfer {
-    /// The transfer, from the real payer to the real payee.
-    pub transfer: Transfer,
-    /// Whether the payer is on the recovered shard.
-    pub is_outgoing: bool,
+/// The code of a suspense account that a recovery opens: other payables, in the Chinese chart of accounts.
+const SUSPENSE_CODE: Code = Code::new(2241);
+/// Such an account belongs to the first customer id from here on that its shard serves.
+const SUSPENSE_CUSTOMER_FIRST: u128 = 0xffff_ffff_0000_0000;
+
+/// The accounts that can take a customer's place on one shard.
+pub(super) struct SuspenseAccounts {
+    /// Those that the operator has named.
+    named: Vec<AccountId>,
+    /// The customer id of those that the recovery opens, one for each currency.
+    customer: Option<u128>,
+}
+
+impl SuspenseAccounts {
+    /// After a split, a shard also has copies of accounts that have moved.
+    fn is_served(directory: &Directory, group: u32, account: AccountId) -> bool {
+        match home(account) {
+            Home::Slot(slot) => directory.shard_of_slot(slot) == Some(GroupId(group)),
+            Home::Everywhere => true,
+            Home::Inherited => false,
+        }
+    }
+
+    pub(super) fn check_served(
+        directory: &Directory,
+        shards: &[u32],
+        named: &[AccountId],
+    ) -> Result<(), String> {
+        let is_unused =
+            |account: &&AccountId| !shards.iter().any(|group| Self::is_served(directory, *group, **account));
+        named.iter().find(is_unused).map_or(Ok(()), |account| {
+            Err(format!("the suspense account {account} is on no lost shard: fen cluster locate shows an account's shard"))
+        })
+    }
+
+    pub(super) fn new(directory: &Directory, group: u32, named: &[AccountId]) -> Self {
+        let is_served = |account: &AccountId| Self::is_served(directory, group, *account);
+        let mut customers = (SUSPENSE_CUSTOMER_FIRST..).take(1 << 20);
+        Self {
+            named: named.iter().copied().filter(is_served).collect(),
+            customer: customers.find(|customer| is_served(&AccountId::new(customer << 64))),
+        }
+    }
+
+    /// Returns the account to open for a currency.
+    fn own_account(&self, ledger: LedgerCode) -> Option<Account> {
+        let id = AccountId::new(self.customer? << 64 | u128::from(ledger.get()));
+        Some(Account { id, ledger, code: SUSPENSE_CODE, ..Account::default() })
+    }
+}
+
+/// A transfer from the real payer to the real payee, whose side on the recovered shard was repeated.
+struct RepeatedTransfer {
+    transfer: Transfer,
+    is_outgoing: bool,
     /// The account that took the customer's place, and why the customer's own was rejected.
-    pub suspense_substitution: Option<(AccountId, Status)>,
+    suspense_substitution: Option<(AccountId, Status)>,
+}
+
+impl RepeatedTransfer {
+    fn to_report(&self, shard: u32) -> RecoveredTransfer {
+        let (transfer, is_outgoing) = (&self.transfer, self.is_outgoing);
+        let kinds = [
+            (TransferFlags::PENDING, "reservation"),
+            (TransferFlags::POST_PENDING_TRANSFER, "post"),
+            (TransferFlags::VOID_PENDING_TRANSFER, "void"),
+        ];
+        let kind =
+            kinds.iter().find(|(flag, _)| transfer.flags.contains(*flag)).map_or("payment", |(_, kind)| kind);
+        RecoveredTransfer {
+            shard,
+            id: transfer.id.get(),
+            kind: kind.to_owned(),
+            is_outgoing,
+            debit_account_id: transfer.debit_account_id.get(),
+            credit_account_id: transfer.credit_account_id.get(),
+            amount: transfer.amount.get(),
+            ledger: transfer.ledger.get(),
+            code: transfer.code.get(),
+            pending_id: transfer.pending_id.get(),
+            suspense: self
+                .suspense_substitution
+                .map(|(account, status)| (account.get(), status.name().to_owned())),
+        }
+    }
 }
 
 /// The commands that reconcile the ledger.
@@ -58,7 +138,7 @@ pub(super) struct ReconciliationPlan {
 #[error(
     "transfer {} from account {} to account {} exists on another shard, but this shard rejects its side \
      ({rejection_status}): with --suspense, name an account of the bank in ledger {} that has no balance limits and \
-     that this shard already had (ops/runbooks/LostShard.md)",
+     that this shard already had (ops/runbooks/Recovery.md)",
     .transfer.id,
     .transfer.debit_account_id,
     .transfer.credit_account_id,
@@ -69,54 +149,49 @@ pub(super) struct UnreconciledTransfer {
     rejection_status: Status,
 }
 
-/// Returns the versions, grants and products that the directory delivered to a shard between two points in time. The
-/// reconciler would not send them again.
-pub(super) fn directory_update_commands(
-    group: u32,
-    earlier: &Directory,
-    now: &Directory,
-) -> Vec<PackedCommand> {
-    let (Some(before), Some(shard)) = (earlier.shard_entry(GroupId(group)), now.shard_entry(GroupId(group)))
-    else {
-        return Vec::new();
-    };
+/// Returns the versions, grants, products and ends of splits that the directory has delivered to a shard, and that its
+/// ledger lacks. The reconciler would not send them again.
+pub(super) fn directory_updates(ledger: &ShardLedger, directory: &Directory) -> Vec<PackedCommand> {
+    let Some(shard) = directory.shard_entry(GroupId(ledger.number())) else { return Vec::new() };
     let mut commands = Vec::new();
-    if shard.behaviour_version > before.behaviour_version {
-        commands.push(PackedCommand {
-            kind: kind::ACTIVATE_BEHAVIOUR,
-            body: Bytes::copy_from_slice(&shard.behaviour_version.to_le_bytes()),
-        });
+    let mut add =
+        |kind, body: &[u8]| commands.push(PackedCommand { kind, body: Bytes::copy_from_slice(body) });
+    if let Some(other) = ledger.split_destination().filter(|other| !directory.is_split_kept(*other)) {
+        add(kind::SPLIT_RESUME, SplitCommand::new(other, Slots::NONE, Slots::NONE).as_bytes());
     }
-    let mut since = before.grants_version;
+    if shard.behaviour_version > ledger.behaviour() {
+        add(kind::ACTIVATE_BEHAVIOUR, &shard.behaviour_version.to_le_bytes());
+    }
+    // The copy of a split has its parent's grants, until it has received its own.
+    let is_own = ledger.grants().has_complete_grants_for_shard(shard.group);
+    let mut since = if is_own { ledger.grants().version() } else { 0 };
     while let Some(update) =
-        now.access_control.next_grants_update(since).filter(|_| since < shard.grants_version)
+        directory.access_control.next_grants_update(since).filter(|_| since < shard.grants_version)
     {
-        let body = Bytes::from(serde_json::to_vec(&update).expect("grants always serialise"));
-        commands.push(PackedCommand { kind: kind::REPLACE_GRANTS, body });
+        add(kind::REPLACE_GRANTS, &serde_json::to_vec(&update).expect("grants always serialise"));
         since = update.version;
     }
-    let products =
-        now.products.iter().take(shard.registered_product_count).skip(before.registered_product_count);
-    for body in products.filter_map(|product| HEXLOWER.decode(product.encoded_command_hex.as_bytes()).ok()) {
-        let kind = if AgreementCommand::is_agreement_command(&body) {
-            fen_shard::kind::AGREEMENTS
-        } else {
-            fen_shard::kind::LOANS
-        };
-        commands.push(PackedCommand { kind, body: Bytes::from(body) });
+    let mut versions: BTreeMap<(u16, &str), u32> = BTreeMap::new();
+    for product in directory.products.iter().take(shard.registered_product_count) {
+        let Ok(body) = HEXLOWER.decode(product.encoded_command_hex.as_bytes()) else { continue };
+        let kind = loan_or_agreement_kind(&body);
+        let version = versions.entry((kind, &product.id)).or_default();
+        *version += 1;
+        if *version > ledger.product_version_number(&body) {
+            add(kind, &body);
+        }
     }
     commands
 }
 
-/// Finds the commands that reconcile the ledger that `open` returns, or the reason why there are none. The shard
-/// must serve the suspense accounts.
+/// Finds the commands that reconcile the ledger that `open` returns, or the reason why there are none.
 pub(super) fn plan_reconciliation(
     open: &dyn Fn() -> io::Result<ShardLedger>,
     updates: &[PackedCommand],
     steps: &[LostShardStep],
-    suspense: &[AccountId],
+    suspense: &SuspenseAccounts,
 ) -> io::Result<Result<ReconciliationPlan, UnreconciledTransfer>> {
-    let mut substitutes = BTreeMap::new();
+    let (mut substitutes, mut opened) = (BTreeMap::new(), BTreeMap::<AccountId, Account>::new());
     loop {
         let mut attempt = ReconciliationAttempt {
             shard_ledger: open()?,
@@ -128,6 +203,9 @@ pub(super) fn plan_reconciliation(
         for update in updates {
             attempt.apply(update.kind, update.body.clone())?;
         }
+        for account in opened.values() {
+            attempt.apply(kind::RECOVERED_ACCOUNTS, Bytes::copy_from_slice(account.as_bytes()))?;
+        }
         for step in steps {
             attempt.replay_lost_shard_step(step)?;
         }
@@ -136,7 +214,10 @@ pub(super) fn plan_reconciliation(
         if rejected_transfers.is_empty() {
             return Ok(Ok(ReconciliationPlan {
                 commands,
-                transfers,
+                transfers: transfers
+                    .iter()
+                    .map(|transfer| transfer.to_report(shard_ledger.number()))
+                    .collect(),
                 resulting_ledger_digest: shard_ledger.state_digest(),
             }));
         }
@@ -150,8 +231,10 @@ pub(super) fn plan_reconciliation(
                         .account(**id)
                         .is_some_and(|account| account.ledger == transfer.ledger)
             };
-            if let Some(account) = suspense.iter().find(is_usable) {
-                substitutes.entry(transfer.id).or_insert((*account, *rejection_status));
+            let own =
+                || suspense.own_account(transfer.ledger).map(|own| opened.entry(own.id).or_insert(own).id);
+            if let Some(account) = suspense.named.iter().find(is_usable).copied().or_else(own) {
+                substitutes.entry(transfer.id).or_insert((account, *rejection_status));
             }
         }
         if substitutes.len() == known {
@@ -167,7 +250,7 @@ struct ReconciliationAttempt<'a> {
     /// the rejection.
     suspense_substitutions: &'a BTreeMap<TransferId, (AccountId, Status)>,
     commands: Vec<PackedCommand>,
-    transfers: Vec<RecoveredTransfer>,
+    transfers: Vec<RepeatedTransfer>,
     rejected_transfers: Vec<(Transfer, Status)>,
 }
 
@@ -214,14 +297,16 @@ impl ReconciliationAttempt<'_> {
             LostShardStep::ReceivedTransfer { pair, transfer, amount } => {
                 self.replay_incoming_transfer(pair, &transfer, amount)
             }
-            LostShardStep::PostedOrVoidedIncomingLeg { pair, end } => {
+            LostShardStep::PostedOrVoidedIncomingLeg { pair, end, is_awaited } => {
                 let results = records::unpack_results(
                     &self.apply(kind::END_LEG_ON_TARGET, steps::encode_step(pair, &[end]))?,
                 );
                 let status = results.and_then(|results| Status::from_number(results.first()?.status));
                 // The void of a leg that was never accepted has nothing to undo.
                 let is_done = matches!(status, Some(Status::Created | Status::Exists)) || !end.is_post();
-                if is_done || self.is_rejected(end.transfer_id) {
+                // A split that continues has paused the customer. The sender repeats the step afterwards.
+                let is_deferred = status.is_none() && is_awaited;
+                if is_done || is_deferred || self.is_rejected(end.transfer_id) {
                     Ok(())
                 } else {
                     Err(rejected_step_error("end", end.transfer_id))
@@ -263,7 +348,7 @@ impl ReconciliationAttempt<'_> {
     /// Repeats an event on a loan of this shard, if it still has the same legs.
     fn replay_loan_event(&mut self, transaction: &Transaction) -> io::Result<()> {
         if self.apply_step(transaction::Step::Repeat, transaction)? == Verdict::Passed {
-            self.transfers.extend(transaction.events.iter().map(|leg| RecoveredTransfer {
+            self.transfers.extend(transaction.events.iter().map(|leg| RepeatedTransfer {
                 transfer: leg.transfer,
                 is_outgoing: leg.payer_shard == transaction.decider,
                 suspense_substitution: None,
@@ -310,7 +395,7 @@ impl ReconciliationAttempt<'_> {
         };
         let status = status.ok_or_else(|| rejected_step_error("chain", id))?;
         self.record_transfer_outcome(
-            RecoveredTransfer { transfer, is_outgoing, suspense_substitution },
+            RepeatedTransfer { transfer, is_outgoing, suspense_substitution },
             status,
         );
         Ok(())
@@ -345,7 +430,7 @@ impl ReconciliationAttempt<'_> {
             .and_then(|decision| decision.status())
             .ok_or_else(|| rejected_step_error("in", transfer.id))?;
         self.record_transfer_outcome(
-            RecoveredTransfer {
+            RepeatedTransfer {
                 transfer: to_original_request(&requested),
                 is_outgoing: false,
                 suspense_substitution,
@@ -398,7 +483,7 @@ impl ReconciliationAttempt<'_> {
             self.apply_accepted_decision(transfer.id, amount)?;
         }
         self.record_transfer_outcome(
-            RecoveredTransfer { transfer: requested, is_outgoing: true, suspense_substitution },
+            RepeatedTransfer { transfer: requested, is_outgoing: true, suspense_substitution },
             status,
         );
         Ok(())
@@ -465,7 +550,7 @@ impl ReconciliationAttempt<'_> {
         }
         let Transfer { debit_account_id, credit_account_id, ledger, code, .. } = open.transfer;
         let transfer = Transfer { debit_account_id, credit_account_id, ledger, code, ..event };
-        self.transfers.push(RecoveredTransfer { transfer, is_outgoing: true, suspense_substitution: None });
+        self.transfers.push(RepeatedTransfer { transfer, is_outgoing: true, suspense_substitution: None });
         Ok(())
     }
 
@@ -473,7 +558,7 @@ impl ReconciliationAttempt<'_> {
         self.suspense_substitutions.keys().try_for_each(|id| self.end_reservation(LegEnd::void(*id)))
     }
 
-    fn record_transfer_outcome(&mut self, recovered: RecoveredTransfer, status: Status) {
+    fn record_transfer_outcome(&mut self, recovered: RepeatedTransfer, status: Status) {
         if status == Status::Created {
             self.transfers.push(recovered);
         } else {

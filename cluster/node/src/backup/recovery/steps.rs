@@ -31,6 +31,7 @@ use fen_shard::kind;
 use fen_shard::slot_check::unwrap_command;
 use fen_shard::transaction::{Step, Transaction, decode_steps};
 use std::io;
+use std::sync::Arc;
 use zerocopy::{FromBytes, IntoBytes};
 
 /// A cross-shard step that the lost shard took. `pair` holds the source and target shards, which identify the
@@ -39,8 +40,8 @@ use zerocopy::{FromBytes, IntoBytes};
 pub(super) enum LostShardStep {
     /// The lost shard received a transfer. `amount` is `None` if the source shard is still waiting for the decision.
     ReceivedTransfer { pair: (u32, u32), transfer: Transfer, amount: Option<Amount> },
-    /// The lost shard posted or voided the leg of another shard's reservation.
-    PostedOrVoidedIncomingLeg { pair: (u32, u32), end: LegEnd },
+    /// The lost shard posted or voided the leg of another shard's reservation, or that shard is still waiting for it to.
+    PostedOrVoidedIncomingLeg { pair: (u32, u32), end: LegEnd, is_awaited: bool },
     /// The lost shard sent a transfer, of which the target shard accepted `amount`. If the transfer reverses a posted
     /// cross-shard reservation, `reversed_post` is the target shard's record of that post.
     SentTransfer { target: u32, transfer: Transfer, amount: Amount, reversed_post: Option<Transfer> },
@@ -58,8 +59,8 @@ pub(super) enum LostShardStep {
     OrderedDayEndPayment { payment: Transfer, is_posted: bool },
 }
 
-pub(super) struct LostShardStepCollector<'a> {
-    cluster_directory: &'a Directory,
+pub(super) struct LostShardStepCollector {
+    cluster_directory: Arc<Directory>,
     lost_shard: u32,
     after_log_time: u64,
     /// The steps with their log times.
@@ -106,8 +107,41 @@ fn find_reversed_post(books: &ShardLedger, transfer: &Transfer) -> io::Result<Op
     Ok(record.filter(|record| steps::reverses_cross_shard_post(transfer, record)))
 }
 
-impl<'a> LostShardStepCollector<'a> {
-    pub(super) fn new(cluster_directory: &'a Directory, lost_shard: u32, after_log_time: u64) -> Self {
+/// Applies an entry of a shard's log, and records the steps that it proves of other shards that are lost.
+pub(super) fn apply_and_collect(
+    collectors: &mut [&mut LostShardStepCollector],
+    machine: &mut ShardMachine,
+    position: LogPosition,
+    batch: &EntryBatch,
+) -> io::Result<()> {
+    let time = entry_batch::entry_batch_log_time(&batch.body);
+    let mut concerned: Vec<_> =
+        collectors.iter_mut().filter(|collector| time > collector.after_log_time).collect();
+    if concerned.is_empty() {
+        return machine.apply(position, batch, ResponseRecipient::Discard).map(drop);
+    }
+    let commands = entry_batch::unpack_entry_batch(batch.body.clone()).map_err(io::Error::other)?;
+    for collector in &mut concerned {
+        for command in &commands {
+            collector.inspect_before(machine.books(), command, time);
+        }
+    }
+    let responses = split_outcomes(machine.apply(position, batch, ResponseRecipient::Client)?.0);
+    for (command, response) in commands.iter().zip(responses.unwrap_or_default()) {
+        let response = response.unwrap_or_default();
+        for collector in &mut concerned {
+            collector.inspect_after(machine.books(), (command, &response), time)?;
+        }
+    }
+    Ok(())
+}
+
+impl LostShardStepCollector {
+    pub(super) fn lost_shard(&self) -> u32 {
+        self.lost_shard
+    }
+
+    pub(super) fn new(cluster_directory: Arc<Directory>, lost_shard: u32, after_log_time: u64) -> Self {
         Self {
             cluster_directory,
             lost_shard,
@@ -126,64 +160,54 @@ impl<'a> LostShardStepCollector<'a> {
         }
     }
 
-    /// Applies an entry of another shard's log, and records the steps that it proves.
-    pub(super) fn apply(
+    /// Inspects a command before it is applied, because it removes the open transfers that it refers to.
+    fn inspect_before(&mut self, books: &ShardLedger, command: &PackedCommand, time: u64) {
+        self.add_steps_from_outcomes(books, command, time);
+        self.day_end_payments.extend(day_end_payments_in(command).map(|payment| (time, payment)));
+        let (number, body) = unwrap_command(command);
+        let (directory, lost) = (&self.cluster_directory, Some(GroupId(self.lost_shard)));
+        let events = registrations_of_command(number, body).into_iter();
+        self.registrations
+            .extend(events.filter(|event| directory.shard_of_slot(transfer_id_home(event.id)) == lost));
+    }
+
+    fn inspect_after(
         &mut self,
-        machine: &mut ShardMachine,
-        position: LogPosition,
-        batch: &EntryBatch,
+        books: &ShardLedger,
+        (command, response): (&PackedCommand, &[u8]),
+        time: u64,
     ) -> io::Result<()> {
-        let time = entry_batch::entry_batch_log_time(&batch.body);
-        if time <= self.after_log_time {
-            return machine.apply(position, batch, ResponseRecipient::Discard).map(drop);
-        }
-        let commands = entry_batch::unpack_entry_batch(batch.body.clone()).map_err(io::Error::other)?;
-        // Inspect the commands before they are applied, because they remove the open transfers that they refer to.
-        for command in &commands {
-            self.add_steps_from_outcomes(machine.books(), command, time);
-            self.day_end_payments.extend(day_end_payments_in(command).map(|payment| (time, payment)));
-            let (number, body) = unwrap_command(command);
-            let (directory, lost) = (self.cluster_directory, Some(GroupId(self.lost_shard)));
-            let events = registrations_of_command(number, body).into_iter();
-            self.registrations
-                .extend(events.filter(|event| directory.shard_of_slot(transfer_id_home(event.id)) == lost));
-        }
-        let responses = split_outcomes(machine.apply(position, batch, ResponseRecipient::Client)?.0);
-        for (command, response) in commands.iter().zip(responses.unwrap_or_default()) {
-            let body = command.body.get(steps::STEP_HEADER_BYTES..).unwrap_or_default();
-            if unwrap_command(command).0 == kind::TRANSACTION_STEPS {
-                for (step, transaction) in self.steps_with_lost_shard(command) {
-                    if machine.books().commit_time(transaction.attempt)?.is_some() {
-                        self.add_committed_chain(transaction, time);
-                    } else if matches!(step, Step::Release { .. }) && transaction.decider == self.lost_shard {
-                        // A late `Decide` must not credit the funds that were released.
-                        let mut body = Vec::new();
-                        transaction.encode(Step::Abort, &mut body);
-                        let abort = PackedCommand { kind: kind::TRANSACTION_STEPS, body: body.into() };
-                        self.steps.push((time, LostShardStep::ChangedState(abort)));
-                    }
+        let body = command.body.get(steps::STEP_HEADER_BYTES..).unwrap_or_default();
+        if unwrap_command(command).0 == kind::TRANSACTION_STEPS {
+            for (step, transaction) in self.steps_with_lost_shard(command) {
+                if books.commit_time(transaction.attempt)?.is_some() {
+                    self.add_committed_chain(transaction, time);
+                } else if matches!(step, Step::Release { .. }) && transaction.decider == self.lost_shard {
+                    // A late `Decide` must not credit the funds that were released.
+                    let mut body = Vec::new();
+                    transaction.encode(Step::Abort, &mut body);
+                    let abort = PackedCommand { kind: kind::TRANSACTION_STEPS, body: body.into() };
+                    self.steps.push((time, LostShardStep::ChangedState(abort)));
                 }
-            } else if command.kind == kind::END_LEG_ON_TARGET {
-                self.steps.extend(
-                    decode_unaligned_records::<LegEnd>(body)
-                        .into_iter()
-                        .map(|end| (time, LostShardStep::PostedOrVoidedReservation(end))),
-                );
-            } else if [kind::APPLY_LEG_ON_TARGET, kind::ABANDON_LEG_ON_TARGET].contains(&command.kind) {
-                let (source, target) = steps::decode_source_and_target(&command.body);
-                let requested = decode_unaligned_records::<Transfer>(body);
-                // A step that was skipped or sent to the wrong shard has no decisions.
-                let decisions =
-                    decode_decisions(&response.unwrap_or_default(), requested.iter()).unwrap_or_default();
-                for (transfer, decision) in requested.into_iter().zip(decisions) {
-                    if is_accepted(&decision) && self.is_on_lost_shard(transfer.debit_account_id, source) {
-                        let (amount, reversed_post) =
-                            (decision.amount, find_reversed_post(machine.books(), &transfer)?);
-                        self.steps.push((
-                            time,
-                            LostShardStep::SentTransfer { target, transfer, amount, reversed_post },
-                        ));
-                    }
+            }
+        } else if command.kind == kind::END_LEG_ON_TARGET {
+            self.steps.extend(
+                decode_unaligned_records::<LegEnd>(body)
+                    .into_iter()
+                    .map(|end| (time, LostShardStep::PostedOrVoidedReservation(end))),
+            );
+        } else if [kind::APPLY_LEG_ON_TARGET, kind::ABANDON_LEG_ON_TARGET].contains(&command.kind) {
+            let (source, target) = steps::decode_source_and_target(&command.body);
+            let requested = decode_unaligned_records::<Transfer>(body);
+            // A step that was skipped or sent to the wrong shard has no decisions.
+            let decisions = decode_decisions(response, requested.iter()).unwrap_or_default();
+            for (transfer, decision) in requested.into_iter().zip(decisions) {
+                if is_accepted(&decision) && self.is_on_lost_shard(transfer.debit_account_id, source) {
+                    let (amount, reversed_post) = (decision.amount, find_reversed_post(books, &transfer)?);
+                    self.steps.push((
+                        time,
+                        LostShardStep::SentTransfer { target, transfer, amount, reversed_post },
+                    ));
                 }
             }
         }
@@ -210,29 +234,6 @@ impl<'a> LostShardStepCollector<'a> {
         self.steps.extend(events.into_iter().map(|event| (time, LostShardStep::PostedChainEvent(event))));
     }
 
-    /// Returns whether an entry that is about to be applied to `books` may be the result of a step of the lost shard.
-    pub(super) fn may_prove_step(mut self, books: &ShardLedger, batch: &EntryBatch) -> io::Result<bool> {
-        let time = entry_batch::entry_batch_log_time(&batch.body);
-        if time <= self.after_log_time {
-            return Ok(false);
-        }
-        for command in entry_batch::unpack_entry_batch(batch.body.clone()).map_err(io::Error::other)? {
-            let is_leg = [kind::APPLY_LEG_ON_TARGET, kind::ABANDON_LEG_ON_TARGET].contains(&command.kind);
-            // An `end` names the shard on which its reservation started, which a split may have changed.
-            if command.kind == kind::END_LEG_ON_TARGET
-                || self
-                    .steps_with_lost_shard(&command)
-                    .iter()
-                    .any(|(step, _)| matches!(step, Step::Decide | Step::Commit))
-                || is_leg && steps::decode_source_and_target(&command.body).0 == self.lost_shard
-            {
-                return Ok(true);
-            }
-            self.add_steps_from_outcomes(books, &command, time);
-        }
-        Ok(!self.steps.is_empty())
-    }
-
     fn add_steps_from_outcomes(&mut self, books: &ShardLedger, command: &PackedCommand, time: u64) {
         let open = |id: TransferId| books.cross_shard_transfers().get(id);
         if [kind::DECIDE_ON_SOURCE, kind::ACCEPT_RANGES_ON_SOURCE].contains(&command.kind) {
@@ -257,15 +258,12 @@ impl<'a> LostShardStepCollector<'a> {
         }
     }
 
-    /// Adds the steps that a shard is still waiting for. The lost shard may have taken them, and spent the money.
-    pub(super) fn add_unacknowledged_steps(&mut self, books: &ShardLedger) {
+    /// Adds what a shard's final ledger shows: the steps that it is still waiting for, which the lost shard may have taken
+    /// and spent the money of, and the outcomes of the day-end payments in its log.
+    pub(super) fn add_final_steps(&mut self, books: &ShardLedger) -> io::Result<()> {
         for open in books.cross_shard_transfers().by_id() {
             self.add_next_step(books, &open, None, u64::MAX);
         }
-    }
-
-    /// Adds the day-end payments of a shard's log, given its final ledger.
-    pub(super) fn add_day_end_payments(&mut self, books: &ShardLedger) -> io::Result<()> {
         for (time, payment) in self.day_end_payments.drain(..) {
             let is_posted = has_posted(books, payment.id)?;
             self.steps.push((time, LostShardStep::OrderedDayEndPayment { payment, is_posted }));
@@ -282,6 +280,7 @@ impl<'a> LostShardStepCollector<'a> {
         time: u64,
     ) {
         let (pair, transfer) = ((open.source_shard(books.number()), open.target_shard), open.transfer);
+        let is_awaited = time == u64::MAX;
         let step = match open.stage() {
             CrossShardStage::AwaitingTargetDecision => {
                 LostShardStep::ReceivedTransfer { pair, transfer, amount }
@@ -289,9 +288,10 @@ impl<'a> LostShardStepCollector<'a> {
             CrossShardStage::Posting => LostShardStep::PostedOrVoidedIncomingLeg {
                 pair,
                 end: LegEnd::post(transfer.id, open.posted_amount_or_initiator),
+                is_awaited,
             },
             CrossShardStage::Voiding => {
-                LostShardStep::PostedOrVoidedIncomingLeg { pair, end: LegEnd::void(transfer.id) }
+                LostShardStep::PostedOrVoidedIncomingLeg { pair, end: LegEnd::void(transfer.id), is_awaited }
             }
             CrossShardStage::ReservedOnBothShards => return,
         };

@@ -15,26 +15,15 @@ use fen_shard::kind;
 use fen_shard::new_ids::OwningCustomer;
 
 /// Collects the commands that restore a recovered ledger's lending state.
-pub(super) struct LendingRecovery<'a> {
-    cluster_directory: &'a Directory,
-    recovered_ledger: ShardLedger,
+#[derive(Default)]
+pub(super) struct LendingRecovery {
     missing_records: Vec<IdEntry<ForwardingRecordChange>>,
     security_messages: Vec<AgreementOperation>,
 }
 
-impl<'a> LendingRecovery<'a> {
-    pub(super) fn new(cluster_directory: &'a Directory, recovered_ledger: ShardLedger) -> Self {
-        Self {
-            cluster_directory,
-            recovered_ledger,
-            missing_records: Vec::new(),
-            security_messages: Vec::new(),
-        }
-    }
-
+impl LendingRecovery {
     /// Compares the recovered ledger with another shard's, at the end of that shard's log.
-    pub(super) fn compare_with(&mut self, survivor: &ShardLedger) {
-        let (directory, recovered) = (self.cluster_directory, &self.recovered_ledger);
+    pub(super) fn compare(&mut self, directory: &Directory, recovered: &ShardLedger, survivor: &ShardLedger) {
         let lost_shard = GroupId(recovered.number());
         let unrecorded = survivor.served_object_ids(0, usize::MAX).filter(|object| {
             directory.home_shard_of(object.id) == lost_shard
@@ -51,7 +40,7 @@ impl<'a> LendingRecovery<'a> {
         );
     }
 
-    pub(super) fn into_commands(self) -> Vec<PackedCommand> {
+    pub(super) fn into_commands(self, recovered: &ShardLedger) -> Vec<PackedCommand> {
         let records = self.missing_records.chunks(EVENTS_MAX).map(|chunk| PackedCommand {
             kind: kind::CHANGE_FORWARDING_RECORDS,
             body: id_entries::encode(chunk),
@@ -60,7 +49,7 @@ impl<'a> LendingRecovery<'a> {
             kind: kind::AGREEMENTS,
             body: AgreementCommand::Orders(chunk.to_vec()).encode().into(),
         });
-        let freezes = self.recovered_ledger.lending_quotas().freeze_commands().map(|freeze| PackedCommand {
+        let freezes = recovered.lending_quotas().freeze_commands().map(|freeze| PackedCommand {
             kind: kind::LENDING_QUOTA,
             body: serde_json::to_vec(&freeze).expect("quota commands always serialise").into(),
         });
