@@ -6,7 +6,7 @@ each node's configuration.
 
 --pods, which requires root, runs the rendered pods in network namespaces. The chart's job initialises the cluster. While a
 client sends payments, the pods are restarted one by one with new addresses, and one is replaced after losing its volume.
-Then, with grants enforced, another is replaced, and a backup is taken and test-restored.
+Then, with grants enforced, another is replaced. The nodes back themselves up meanwhile.
 
 Requires `helm` on PATH, and the Python package kubernetes-validate.
 """
@@ -35,10 +35,7 @@ HOSTS = "*.fen-nodes.bank.svc,fen.bank.svc"
 GAP_SECONDS_MAX = 1.0
 REPLACED = ["--is-upgrade", "--set", "nodes={1,4,3},change.add=4,change.lost=2"]
 ADDED = ["--is-upgrade", "--set", "nodes={1,2,3,4},change.add=4"]
-STORED = [
-    *("--set", "backup.enabled=true,backup.claim=backups,certificates.backup=fen-backup"),
-    *("--set", "backup.test.schedule=@weekly,archive.claim=archive,archive.everySeconds=1"),
-]
+STORED = ["--set", "backup.enabled=true,backup.claim=backups,archive.claim=archive,archive.everySeconds=1"]
 # Configuration sections that the chart also writes, and one that it does not.
 CONFIG = """[limits]
 cache_mb = 32
@@ -67,7 +64,7 @@ STORE = ["--set", "objectStorage.endpoint=https://s3.example,objectStorage.secre
 OBJECT_STORAGE = [
     *STORE,
     *("--set", "archive.url=s3://bank/archive,backup.enabled=true,backup.url=s3://bank/backup"),
-    *("--set", "backup.test.schedule=@weekly,zones.enabled=true"),
+    *("--set", "zones.enabled=true"),
     *("--set", "relay.enabled=true,relay.secret=hooks", "--set-string", f"relay.config={RELAY}"),
     *("--set", "interbank.enabled=true", "--set-string", f"interbank.config={INTERBANK}"),
     *("--set", "documents.fontsClaim=fonts", "--set-string", 'documents.config=bank = "Small Bank"'),
@@ -139,15 +136,13 @@ def check_rules(texts: list[str]) -> None:
     expect(ends_job(documents(replaced, "Job")[0]["spec"], 1), "a change that awaits approval is not requested again")
     found = documents(full, "Job")[0]["spec"]["template"]["spec"]["containers"][0]["args"]
     expect("--replicas 5" in " ".join(found), "the cluster is initialised with `replicas`")
-    expect('"secretName": "fen-backup"' in json.dumps(documents(full, "CronJob")), "backups use `certificates.backup`")
     expect(full.count("connections_max = 4096") == 5, "every node has the lines of `config`")
-    backup = next(one for one in documents(stored, "CronJob") if one["metadata"]["name"] == "fen-backup")
-    for pod in (pod_template(stored)["spec"], backup["spec"]["jobTemplate"]["spec"]["template"]["spec"]):
-        container = pod["containers"][0]
-        expect({"secretRef": {"name": "s3"}} in container["envFrom"], "s3:// URLs come with credentials")
-        expect("/etc/fen/backup-key" in json.dumps(container["volumeMounts"]), "nodes and backups have the backup key")
-        volume = next(one for one in pod["volumes"] if one["name"] == "backup-key")
-        expect([item["key"] for item in volume["secret"]["items"]] == ["backup.key"], "its volume has no node's key")
+    expect('directory = "s3://bank/backup"' in stored, "the nodes back up to `backup.url`")
+    pod = pod_template(stored)["spec"]
+    expect({"secretRef": {"name": "s3"}} in pod["containers"][0]["envFrom"], "s3:// URLs come with credentials")
+    expect("/etc/fen/backup-key" in json.dumps(pod["containers"][0]["volumeMounts"]), "nodes have the backup key")
+    volume = next(one for one in pod["volumes"] if one["name"] == "backup-key")
+    expect([item["key"] for item in volume["secret"]["items"]] == ["backup.key"], "its volume has no node's key")
     for text, command in ((restored, "restore"), (standby, "follow")):
         expect(not documents(text, "Job"), "a restored cluster is not initialised")
         expect(pod_template(text)["spec"]["initContainers"][0]["args"][5] == command, f"the pods run `{command}` first")
@@ -273,10 +268,8 @@ class Release:
         return pod
 
     def job(self, name: str) -> tuple[RENDERED, Pod]:
-        """Returns a job or cron job of the chart, and a pod for it."""
-        jobs = documents(self.text, "Job") + documents(self.text, "CronJob")
-        spec = next(one for one in jobs if one["metadata"]["name"].rstrip("-0123456789") == name)["spec"]
-        job = spec.get("jobTemplate", {"spec": spec})["spec"]
+        """Returns a job of the chart, and a pod for it."""
+        job = next(one for one in documents(self.text, "Job") if one["metadata"]["name"].rstrip("-0123456789") == name)["spec"]
         mounts = self.files().mounts(job["template"]["spec"], name, self.folder / f"order-{self.net.count}", self.folder)
         return job, Pod(self.net, self.fen, name, [name], mounts)
 
@@ -291,17 +284,6 @@ class Release:
         if output.returncode != code:
             raise SystemExit(f"{name}: {output.stdout}{output.stderr}")
 
-    def test_restore(self) -> None:
-        """Runs the job's containers in order, while its sidecar keeps running."""
-        job, pod = self.job("fen-backup-test")
-        self.pods[-1] = pod
-        for container in job["template"]["spec"]["initContainers"] + job["template"]["spec"]["containers"]:
-            if container.get("restartPolicy") == "Always":
-                pod.start(container["args"])
-                pod.wait_for(container["startupProbe"])
-            elif (output := pod.run(container["args"])).returncode != 0:
-                raise SystemExit(f"fen-backup-test, {container['name']}: {output.stdout}{output.stderr}")
-
     def ask(self, person: str, words: str) -> str:
         """Runs an operator's command through a port forwarded to the first pod."""
         reach = ["--endpoint", "127.0.0.1:7001", "--certificates", str(self.folder / person)]
@@ -311,12 +293,12 @@ class Release:
     def close_access(self) -> None:
         """Enforces grants, and issues named certificates to the jobs."""
         roles = {"sun": "security-officer", "wu": "security-officer", "he": "operator"}
-        for name, role in {**roles, "service/operator": "operator", "service/backup": "auditor"}.items():
+        for name, role in {**roles, "service/operator": "operator"}.items():
             command = [str(self.fen), "access", "issue", name, "--authority", "authority", "--out", name]
             subprocess.run(command, cwd=self.folder, check=True, capture_output=True)
             self.ask("operator", f"access grant {name} {role}")
         self.ask("sun", "access close")
-        self.secrets |= {"fen-operator": self.folder / "service/operator", "fen-backup": self.folder / "service/backup"}
+        self.secrets |= {"fen-operator": self.folder / "service/operator"}
 
     def lose(self, place: int, node: int, values: list[str]) -> None:
         """Deletes a pod's volume and starts it as a new node."""
@@ -349,9 +331,9 @@ def with_grants(release: Release) -> None:
     release.ask("he", "approve 1")
     release.pods[2].wait_for(release.template["containers"][0]["readinessProbe"])
     expect(release.ask("he", "proposals --all").count("change_members") == 1, "a change is proposed once")
-    release.order("fen-backup")
-    release.test_restore()
-    print("with grants enforced: a node was replaced after its approval, a backup taken and restored for a test")
+    status = json.loads(release.ask("he", "cluster status --json"))
+    expect(status["restorable_until"] is not None, "the nodes have taken a backup")
+    print("with grants enforced: a node was replaced after its approval, and the bank is restorable")
 
 
 def live(fen: Path) -> None:

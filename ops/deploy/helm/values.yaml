@@ -25,7 +25,6 @@ image:
 certificates:
   nodes: fen-nodes            # authority.pem, backup.key, and each node's certificate under its pod's name: fen-0.pem, fen-0.key, ...
   operator: fen-operator      # authority.pem, client.pem and client.key for service/operator, the first administrator; later, for an operator
-  backup: ""                  # the same for the role auditor; defaults to the operator's secret, which works until `fen access close`
 
 # Each pod's volume. Local disks are fastest, and Fen already stores three copies.
 storage:
@@ -73,16 +72,11 @@ archive:
   url: ""                     # alternatively, s3://BUCKET/PREFIX
   everySeconds: 10
 
+# The nodes take backups and try restoring them. `[backup]` in `config` changes the intervals and the retention.
 backup:
   enabled: false
-  schedule: "30 1 * * *"
-  claim: ""                   # the backup volume, preferably at another site
+  claim: ""                   # the backup volume, which all pods must be able to mount, preferably at another site
   url: ""                     # alternatively, s3://BUCKET/PREFIX
-  # Restores the latest backup in a separate pod and verifies the ledger. Requires Kubernetes 1.29.
-  test:
-    schedule: ""              # for example "30 4 * * 0"; empty disables the test
-    auditor: ""               # a principal who may verify; service/backup if certificates.backup is set, else service/operator
-    size: ""                  # disk space for the data of all shards; defaults to storage.size
 
 # Starts the cluster from another cluster's backup instead of empty. Set either until, or at least one of name and standby.
 restore:

@@ -49,7 +49,7 @@ envFrom:
 {{- end }}
 {{- end }}
 
-{{/* The volume with the backup key alone, and its mount. A node needs the key only to archive, and says so if it is missing. */}}
+{{/* The volume with the backup key alone, and its mount. A node needs the key only to archive and back up, and says so if it is missing. */}}
 {{- define "fen.backupKeyVolume" -}}
 - name: backup-key
   secret: { secretName: {{ .Values.certificates.nodes }}, defaultMode: 0440, optional: true, items: [{ key: backup.key, path: backup.key }] }
@@ -57,11 +57,6 @@ envFrom:
 
 {{- define "fen.backupKeyMount" -}}
 - { name: backup-key, mountPath: /etc/fen/backup-key, readOnly: true }
-{{- end }}
-
-{{/* The location of the chart's own backups. */}}
-{{- define "fen.backups" -}}
-{{ .Values.backup.url | default "/backup/fen" }}
 {{- end }}
 
 {{/* The location of the backups that the cluster starts from; empty if it starts empty. */}}

@@ -31,6 +31,9 @@ data:
   {{- if or $.Values.archive.claim $.Values.archive.url }}
   {{- $_ := set $sections "archive" (list (printf `directory = %q` ($.Values.archive.url | default "/mnt/archive/fen")) (printf `every_seconds = %d` (int64 $.Values.archive.everySeconds))) }}
   {{- end }}
+  {{- if $.Values.backup.enabled }}
+  {{- $_ := set $sections "backup" (list (printf `directory = %q` ($.Values.backup.url | default "/backup/fen"))) }}
+  {{- end }}
   {{ $name }}-{{ $place }}.toml: |
     {{- include "fen.toml" (dict "sections" $sections "config" $.Values.config) | trim | nindent 4 }}
   {{- end }}

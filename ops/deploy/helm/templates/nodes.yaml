@@ -1,6 +1,7 @@
 {{- $name := include "fen.name" . }}
 {{- $restore := .Values.restore | default dict }}
 {{- $documents := .Values.documents | default dict }}
+{{- $backupClaim := and .Values.backup.enabled .Values.backup.claim }}
 {{- $sourceBackups := include "fen.sourceBackups" . }}
 apiVersion: apps/v1
 kind: StatefulSet
@@ -98,8 +99,8 @@ spec:
             - name: ZONE
               valueFrom: { fieldRef: { fieldPath: "metadata.labels['topology.kubernetes.io/zone']" } }
             {{- end }}
-            {{- if .Values.archive.claim }}
-            # The node creates its directory on the volume. The kubelet would create a missing subPath as root.
+            {{- if or .Values.archive.claim $backupClaim }}
+            # The node creates its directories on the volumes. The kubelet would create a missing subPath as root.
             - { name: FEN_CREATE_ARCHIVE, value: "1" }
             {{- end }}
             {{- if $documents.config }}
@@ -137,6 +138,9 @@ spec:
             {{- if .Values.archive.claim }}
             - { name: archive, mountPath: /mnt/archive }
             {{- end }}
+            {{- if $backupClaim }}
+            - { name: backups, mountPath: /backup }
+            {{- end }}
             {{- if $documents.config }}
             - { name: documents, mountPath: /etc/fen/documents }
             {{- end }}
@@ -154,6 +158,9 @@ spec:
         - { name: certificates, secret: { secretName: {{ .Values.certificates.nodes }}, defaultMode: 0440 } }
         {{- if .Values.archive.claim }}
         - { name: archive, persistentVolumeClaim: { claimName: {{ .Values.archive.claim }} } }
+        {{- end }}
+        {{- with $backupClaim }}
+        - { name: backups, persistentVolumeClaim: { claimName: {{ . }} } }
         {{- end }}
         {{- if $documents.config }}
         - { name: documents, configMap: { name: {{ $name }}-documents } }

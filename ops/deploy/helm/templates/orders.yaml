@@ -63,30 +63,3 @@ spec:
       {{- include "fen.order" $order | nindent 6 }}
 {{- end }}
 {{- end }}
-{{- if .Values.backup.enabled }}
----
-apiVersion: batch/v1
-kind: CronJob
-metadata:
-  name: {{ $name }}-backup
-  labels: {{- include "fen.labels" . | nindent 4 }}
-spec:
-  schedule: {{ .Values.backup.schedule | quote }}
-  concurrencyPolicy: Forbid
-  jobTemplate:
-    spec:
-      backoffLimit: 3
-      template:
-        spec:
-          {{- $arguments := concat (list "fen" "cluster" "backup" (include "fen.backups" .)) $reach }}
-          {{- $mounts := ternary (dict) (dict "backups" "/backup") (empty .Values.backup.claim) }}
-          {{- $arguments = concat $arguments (list "--key" "/etc/fen/backup-key/backup.key") }}
-          {{- $_ := set $mounts "backup-key" "/etc/fen/backup-key" }}
-          {{- $secret := .Values.certificates.backup | default .Values.certificates.operator }}
-          {{- $order := dict "context" . "arguments" $arguments "secret" $secret "mounts" $mounts "usesObjectStorage" true }}
-          {{- include "fen.order" $order | nindent 10 }}
-            {{- include "fen.backupKeyVolume" . | nindent 12 }}
-            {{- with .Values.backup.claim }}
-            - { name: backups, persistentVolumeClaim: { claimName: {{ . }} } }
-            {{- end }}
-{{- end }}
