@@ -59,7 +59,7 @@ fn replay_shard(disk: &Arc<dyn Disk>, log: &LogWriter, shard: u32) -> String {
         ShardMachine::open(shard, behaviour_max, Executor::Threads, directory, &DiskSpace::default())
             .unwrap();
     let checkpoint = machine.meta().position.unwrap_or_default().index;
-    let (_, entries) = log.read_stopped_group_log(GroupId(shard)).unwrap();
+    let entries = log.read_stopped_group_log(GroupId(shard)).unwrap();
     let mut replayed = 0;
     for entry in entries.iter().filter(|entry| entry.position.index > checkpoint) {
         if let Some(batch) = entry.entry_batch() {

@@ -243,6 +243,11 @@ impl HandshakeContext {
         self.given_up_nodes.send_replace(nodes);
     }
 
+    /// Returns whether a node is one of those.
+    pub fn is_given_up(&self, node: NodeId) -> bool {
+        self.given_up_nodes.borrow().contains(&node.0)
+    }
+
     /// Stops this node, because a recovery has given it up.
     pub fn mark_given_up(&self, local: NodeId) {
         self.local_disk_state.mark_stale(StaleDiskError::GivenUp(local));
@@ -257,7 +262,7 @@ impl HandshakeContext {
     /// Rejects a peer that was given up, replaced or removed, has a different data directory than before, or is a
     /// second instance of a running node.
     pub(crate) fn admit(&self, node: NodeId, identity: Incarnation) -> Result<(), HelloRejection> {
-        if self.given_up_nodes.borrow().contains(&node.0) {
+        if self.is_given_up(node) {
             return Err(HelloRejection::new(RejectionKind::StaleCaller, StaleDiskError::GivenUp(node)));
         }
         self.known_peers.lock().admit(node, identity)

@@ -145,8 +145,17 @@ impl NodeContext {
         let (now_ms, findings) =
             (self.shard_router.clocks().now() / 1_000_000, self.health_probe.restorability.findings.lock());
         let logs = statuses.into_iter().filter(|(group, _)| self.needs_archive(GroupId(*group)));
-        let logs =
-            logs.map(|(group, status)| log_health(group, status, findings.archives.get(&group), now_ms));
+        let backup = findings.backup.as_ref();
+        let backup_end = backup.iter().flat_map(|backup| &backup.logs).map(|log| log.last_time).max();
+        let logs = logs.map(|(group, status)| {
+            let mut health = log_health(group, status, findings.archives.get(&group), now_ms);
+            // No restore stops between the start and the end of the backup.
+            if Some(health.restorable_until_ms * 1_000_000) < backup_end {
+                health.restorable_until_ms =
+                    health.restorable_until_ms.min(backup.map_or(0, |backup| backup.at_ms));
+            }
+            health
+        });
         let keys = self.key_archive_errors().into_iter().map(|(group, error)| wire::LogArchiveHealth {
             group: group.0,
             fault: format!("{} cannot archive its customer keys: {error}", self.node_id),
@@ -154,7 +163,6 @@ impl NodeContext {
             is_keys: true,
             ..Default::default()
         });
-        let backup = findings.backup.as_ref();
         wire::HealthReply {
             backup_at_ms: backup.map(|backup| backup.at_ms),
             backup_is_checked: backup.is_some_and(|backup| backup.is_checked),

@@ -174,7 +174,7 @@ impl GroupLog {
     }
 }
 
-fn load_entry(reader: &WalReader, content: EntryContent) -> io::Result<RaftEntry> {
+pub(crate) fn load_entry(reader: &WalReader, content: EntryContent) -> io::Result<RaftEntry> {
     match content {
         EntryContent::Cached { log_position: place, kind, timestamp, body } => {
             codec::from_stored_entry(place.log_id(), kind, timestamp, body)

@@ -166,6 +166,15 @@ impl LogWriter {
         &self.idle_groups
     }
 
+    /// Returns the entries of a group that is not running, committed or not.
+    pub fn read_stopped_group_log(&self, group: GroupId) -> io::Result<Vec<crate::CommittedEntry>> {
+        let read = |content| {
+            crate::log::load_entry(&self.wal_reader, content)
+                .map(|entry| crate::CommittedEntry::from_raft_entry(&entry))
+        };
+        self.group_log(group).tail().entry_contents(0, u64::MAX, usize::MAX).into_iter().map(read).collect()
+    }
+
     /// Makes the log of a group that is not running continue after a committed entry that it need not have. The node
     /// then votes only in terms after `term`. The state machine must be restored up to that entry before the group starts.
     pub async fn restart_stopped_group_log(

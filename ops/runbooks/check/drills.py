@@ -4,7 +4,7 @@
 Each drill gets a cluster with TLS in private namespaces. It fails if its page lacks a command, if a command exits with another
 code than the page says, or if the balances differ from the payments that should have survived.
 
-The drill `upgrade` starts from the program that `--previous` names, and `one-disk` needs `--minio`. The others need nothing but FEN.
+The drill `upgrade` starts from the program that `--previous` names, and `one-disk` needs `--minio`.
 """
 
 from __future__ import annotations
@@ -335,7 +335,7 @@ def recover(page: Runbook, bank: Site) -> dict[str, Any]:
 
 
 def one_disk(root: Path, options: argparse.Namespace) -> None:
-    """Recovery.md: a cluster that backs itself up to S3 outlasts an outage and its credentials, and returns from one stale disk."""
+    """Recovery.md: a cluster that backs up to S3 outlasts an outage and its credentials, and returns from one stale disk."""
     if options.minio is None:
         raise CheckFailed("the drill `one-disk` needs --minio")
     page, bank = Runbook("Recovery", root), Site(root, "bank", 1)

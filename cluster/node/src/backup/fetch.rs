@@ -137,9 +137,11 @@ impl<S: SnapshotSource> BackupFetcher<'_, S> {
         };
         let defects = backup_directory.find_defects(scope)?;
         let starts = log_starts_after_backup(backup_directory, &manifest)?.unwrap_or_default();
-        let logs = starts
-            .into_iter()
-            .map(|(group, start)| wire::BackedUpLog { group, last_index: start.last_backed_up_log_index });
+        let logs = starts.into_iter().map(|(group, start)| wire::BackedUpLog {
+            group,
+            last_index: start.last_backed_up_log_index,
+            last_time: start.latest_log_time,
+        });
         let manifest_name = backup_directory.write_manifest(&manifest, snapshot_time)?;
         backup_directory.remove_unreferenced_personal_data()?;
         Ok(BackupOutcome {

@@ -84,6 +84,7 @@ impl<'a> RemoteSnapshot<'a> {
                     return Err(ServeError::malformed("the peer sent an empty snapshot"));
                 }
                 Err(error) if Instant::now() + RETRY_DELAY >= deadline => return Err(error),
+                Err(error) if router.handshake_context().is_given_up(source_node) => return Err(error),
                 Err(_not_ready) => tokio::time::sleep(RETRY_DELAY).await,
             }
         };

@@ -34,8 +34,8 @@ async fn append(writer: &LogWriter, group: GroupId, term: u64, indexes: std::ops
 }
 
 fn stored_indexes(writer: &LogWriter, group: GroupId) -> (Option<u64>, Vec<u64>) {
-    let (purged, entries) = writer.read_stopped_group_log(group).unwrap();
-    (purged.map(|purged| purged.index), entries.iter().map(|entry| entry.position.index).collect())
+    let entries = writer.read_stopped_group_log(group).unwrap();
+    (writer.last_purged_index(group), entries.iter().map(|entry| entry.position.index).collect())
 }
 
 /// One group's purge is written while another's is still queued, and then the node crashes.

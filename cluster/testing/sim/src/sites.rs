@@ -69,6 +69,8 @@ struct TwoSiteRun {
     standby_lag_ms: u64,
     /// The last shard that the operator has added, or 0.
     last_added_shard: u32,
+    /// When the operator added each shard.
+    split_times: Vec<(u32, Instant)>,
 }
 
 /// Returns a real directory for a run's backup and restore.
@@ -137,6 +139,7 @@ impl TwoSiteRun {
             recovery_point_ms: 0,
             standby_lag_ms: 0,
             last_added_shard: 0,
+            split_times: Vec::new(),
         }
     }
 

@@ -187,7 +187,7 @@ impl Work {
         self.sources.find_history(&self.directory, (group, replica), goal)?.ok_or_else(|| {
             rejection_error(format!(
                 "nothing of shard {group} survives: no node has a replica, and neither a backup nor the log archive \
-                 has a state of it. If there are other backups, name their directory"
+                 has a state of it. If there are other backups, name their directory. Otherwise {RESTORE_REMEDY}"
             ))
         })
     }

@@ -27,11 +27,15 @@ use super::topology::TopologyChange;
 /// The margin between the timestamps of records and log time.
 const LOG_TIME_MARGIN_NS: u64 = 1_000_000_000;
 
+/// A split takes less than this, including the interval of the log archive.
+const SPLIT_ARCHIVED_AFTER: Duration = Duration::from_secs(3);
+
 /// What was lost, and what there was before.
 struct Loss {
     nodes: BTreeSet<u64>,
     has_damaged_files: bool,
-    has_recent_split: bool,
+    /// The shards that were added too recently for the archive to have their splits, and whether each has lost all replicas.
+    recent_splits: Vec<(u32, bool)>,
     real_records: ShardRecords,
 }
 
@@ -130,6 +134,12 @@ impl TwoSiteRun {
                 nodes.insert(*node);
             }
         }
+        let is_wholly_lost = |group| {
+            let entry = directory.all_shard_entries().find(|shard| shard.group == group);
+            entry.is_some_and(|shard| shard.desired_voters.iter().all(|node| nodes.contains(node)))
+        };
+        let recent = self.split_times.iter().filter(|(_, at)| at.elapsed() < SPLIT_ARCHIVED_AFTER);
+        let recent_splits = recent.map(|(group, _)| (*group, is_wholly_lost(*group))).collect();
         self.sites[0].hosts.sort_by_key(|host| nodes.contains(&host.node_id));
         self.update_client_endpoints();
         let is_lagging = self.rng.chance(600_000);
@@ -150,12 +160,7 @@ impl TwoSiteRun {
         }
         self.sites[0].start(0).await;
         self.update_client_endpoints();
-        Ok(Loss {
-            nodes,
-            has_damaged_files: false,
-            has_recent_split: self.last_added_shard > 0,
-            real_records,
-        })
+        Ok(Loss { nodes, has_damaged_files: false, recent_splits, real_records })
     }
 
     /// Returns the report of the recovery, or `None` if it is rightly rejected.
@@ -174,9 +179,14 @@ impl TwoSiteRun {
         let plan = match self.send_recovery_request(&request, None).await? {
             Ok(plan) => plan,
             Err(reason) => {
-                let is_split = loss.has_recent_split && reason.contains("the end of a split");
+                let is_split = loss.recent_splits.iter().any(|(group, is_wholly_lost)| {
+                    reason.contains("the end of a split")
+                        || *is_wholly_lost && reason.contains(&format!("nothing of shard {group} "))
+                });
                 let is_damage = loss.has_damaged_files
-                    && ["nothing of shard", "reaches back"].iter().any(|cause| reason.contains(cause));
+                    && ["nothing of shard", "reaches back", "the end of a split"]
+                        .iter()
+                        .any(|cause| reason.contains(cause));
                 self.trace.log(&format!("the recovery is rejected: {reason}"));
                 self.trace.record_coverage(if is_split {
                     "recovery rejected: end of a split lost"

@@ -153,6 +153,7 @@ impl TwoSiteRun {
         })
         .await?;
         self.last_added_shard = group;
+        self.split_times.push((group, Instant::now()));
         Ok(group)
     }
 
