@@ -31,6 +31,7 @@ use fen_shard::snapshot::{ShardSnapshot, install};
 use fen_store::journal::{Journal, JournalError};
 use fen_store::segment::{SegmentHash, parse_file_name};
 use remote_snapshot::fetch_snapshot_contents;
+use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 use std::{io, iter};
@@ -476,10 +477,20 @@ impl SnapshotFetcher<'_> {
         local: Arc<dyn StateSnapshotContent>,
     ) -> io::Result<(NodeId, Arc<dyn StateSnapshotContent>)> {
         let mut last_error = io_error("no other replica holds this shard");
-        for replica in replicas.iter().copied() {
+        let mut candidates: VecDeque<NodeId> = replicas.iter().copied().collect();
+        let deadline = Instant::now() + remote_snapshot::STATE_SNAPSHOT_TIMEOUT;
+        while let Some(replica) = candidates.pop_front() {
             match self.fetch_state_snapshot(replica, source, to, at_least, local.clone()).await {
                 Ok(state_snapshot) => return Ok((replica, state_snapshot)),
                 Err(error) => last_error = error,
+            }
+            // It may be starting too, but the others come first.
+            if last_error.kind() == io::ErrorKind::NotConnected
+                && Instant::now() < deadline
+                && !self.router.handshake_context().is_given_up(replica)
+            {
+                candidates.push_back(replica);
+                tokio::time::sleep(RETRY_DELAY).await;
             }
         }
         Err(last_error)

@@ -3,7 +3,7 @@
 use super::{CHUNK_TIMEOUT, RETRY_DELAY, io_error};
 use crate::router::ShardRouter;
 use bytes::{Buf, Bytes, BytesMut};
-use fen_api::wire;
+use fen_api::{ErrorCause, wire};
 use fen_base::error::ServeError;
 use fen_base::peer_request::ShardQuery;
 use fen_net::NodeId;
@@ -16,9 +16,14 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// How long to wait for a peer's snapshot to reach the required index.
-const STATE_SNAPSHOT_TIMEOUT: Duration = Duration::from_secs(30);
+pub(super) const STATE_SNAPSHOT_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Requests a replica's snapshot, and returns it with its encoded table of contents.
+fn is_unreachable(error: &ServeError) -> bool {
+    error.cause() == Some(&ErrorCause::PeerUnreachable)
+}
+
+/// Requests a replica's snapshot, and returns it with its encoded table of contents. Fails at once with
+/// [`io::ErrorKind::NotConnected`] if the replica cannot be reached.
 pub(super) async fn fetch_snapshot_contents(
     router: &ShardRouter,
     group: GroupId,
@@ -26,7 +31,11 @@ pub(super) async fn fetch_snapshot_contents(
     at_least: u64,
 ) -> io::Result<(RemoteSnapshot<'_>, Bytes)> {
     let (remote, mut contents_bytes) =
-        RemoteSnapshot::request_from_peer(router, group, replica, at_least).await.map_err(io_error)?;
+        RemoteSnapshot::request_from_peer(router, group, replica, at_least).await.map_err(|error| {
+            let kind =
+                if is_unreachable(&error) { io::ErrorKind::NotConnected } else { io::ErrorKind::Other };
+            io::Error::new(kind, error.to_string())
+        })?;
     let length = install::checked_contents_length(&contents_bytes)?;
     while contents_bytes.len() < length {
         let rest = (length - contents_bytes.len()) as u64;
@@ -84,7 +93,7 @@ impl<'a> RemoteSnapshot<'a> {
                     return Err(ServeError::malformed("the peer sent an empty snapshot"));
                 }
                 Err(error) if Instant::now() + RETRY_DELAY >= deadline => return Err(error),
-                Err(error) if router.handshake_context().is_given_up(source_node) => return Err(error),
+                Err(error) if is_unreachable(&error) => return Err(error),
                 Err(_not_ready) => tokio::time::sleep(RETRY_DELAY).await,
             }
         };

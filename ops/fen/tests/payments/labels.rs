@@ -83,7 +83,9 @@ fn search_and_erase(location: [&str; 2]) {
 fn embedded_ledger_stores_finds_and_erases_labels() {
     let directory = tempfile::tempdir().unwrap();
     let location = ["--data", directory.path().to_str().unwrap()];
-    label_everything(&mut Session::start(&location));
+    let mut session = Session::start(&location);
+    label_everything(&mut session);
+    session.finish();
     search_and_erase(location);
 }
 

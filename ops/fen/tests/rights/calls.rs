@@ -166,6 +166,7 @@ async fn cluster_call(client: &Client, operation: Operation) -> Option<CallReply
         Op::Found => client.init(Vec::new(), 1).await,
         Op::TransferLeader => client.transfer_leader(77, 1).await,
         Op::Restart => client.restart(77).await,
+        Op::RecoverCluster => client.recover_cluster("{".to_owned()).await.map(drop),
         Op::Diagnose => client.node_debug_bundle().await.map(drop),
         Op::ChangeMembers => client.remove_node(99).await,
         Op::Upgrade => client.upgrade(None).await,

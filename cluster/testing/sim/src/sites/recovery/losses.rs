@@ -24,8 +24,8 @@ use tonic::Request;
 
 use super::topology::TopologyChange;
 
-/// The margin between the timestamps of records and log time.
-const LOG_TIME_MARGIN_NS: u64 = 1_000_000_000;
+/// How often the shards' records are sampled before the loss.
+const SAMPLE_INTERVAL: Duration = Duration::from_millis(400);
 
 /// A split takes less than this, including the interval of the log archive.
 const SPLIT_ARCHIVED_AFTER: Duration = Duration::from_secs(3);
@@ -36,8 +36,11 @@ struct Loss {
     has_damaged_files: bool,
     /// The shards that were added too recently for the archive to have their splits, and whether each has lost all replicas.
     recent_splits: Vec<(u32, bool)>,
-    real_records: ShardRecords,
+    samples: Vec<Sample>,
 }
+
+/// A time in nanoseconds, and the records that existed by then.
+type Sample = (u64, ShardRecords);
 
 impl TwoSiteRun {
     pub(super) async fn lose_and_recover(
@@ -48,12 +51,14 @@ impl TwoSiteRun {
         let lender = SimClient::new(self.seed, 101, self.client_context.clone());
         clients.push(tokio::spawn(Lender::new(lender).run(u64::MAX)));
         let has_backup = self.prepare_for_loss(directory).await?;
+        let (mut samples, pause) = (Vec::new(), self.rng.random_duration(100, 3_000));
+        self.supervise_and_sample(pause, &mut samples).await;
         let mut has_damaged_files = !has_backup;
         if has_backup && self.rng.chance(300_000) {
             has_damaged_files = self.damage_archive() | self.damage_backups(directory);
             self.check_restorable_time(directory).await?;
         }
-        let mut loss = self.lose_disks().await?;
+        let mut loss = self.lose_disks(samples).await?;
         loss.has_damaged_files = has_damaged_files | self.damage_archive() | self.damage_backups(directory);
         self.supervise_for(Duration::from_secs(1)).await;
         let surviving_records = read_live_records(&self.sites[0]).await;
@@ -94,9 +99,16 @@ impl TwoSiteRun {
                 self.change_topology(TopologyChange::Split).await?;
             }
         }
-        let pause = self.rng.random_duration(100, 3_000);
-        self.supervise_for(pause).await;
         Ok(has_backup)
+    }
+
+    async fn supervise_and_sample(&mut self, duration: Duration, samples: &mut Vec<Sample>) {
+        let end = Instant::now() + duration;
+        while Instant::now() < end && !self.trace.has_failed() {
+            let records = read_live_records(&self.sites[0]).await;
+            samples.push((self.sites[0].hosts[0].clock.now(), records));
+            self.supervise_for(SAMPLE_INTERVAL.min(end.saturating_duration_since(Instant::now()))).await;
+        }
     }
 
     /// Takes a backup, and tells the nodes of it.
@@ -120,11 +132,11 @@ impl TwoSiteRun {
     }
 
     /// Loses some nodes for good, at least one shard's majority. The survivors come first afterwards.
-    async fn lose_disks(&mut self) -> Result<Loss, String> {
+    async fn lose_disks(&mut self, mut samples: Vec<Sample>) -> Result<Loss, String> {
         if self.rng.chance(250_000) {
             self.change_topology(TopologyChange::Split).await?;
             let pause = self.rng.random_duration(0, 1_000);
-            self.supervise_for(pause).await;
+            self.supervise_and_sample(pause, &mut samples).await;
         }
         let directory = self.cluster_directory_views(0).next().ok_or("no node is running")?;
         let shard = &directory.shards[self.rng.random_index(directory.shards.len())];
@@ -147,12 +159,11 @@ impl TwoSiteRun {
             self.sites[0].stop(0, true).await;
             self.update_client_endpoints();
             let lag = self.rng.random_duration(0, 2_000);
-            self.supervise_for(lag).await;
+            self.supervise_and_sample(lag, &mut samples).await;
             if self.rng.chance(500_000) && directory.split_in_progress.is_none() {
                 self.deposit_then_pay_other_shard(shard.group).await?;
             }
         }
-        let real_records = read_live_records(&self.sites[0]).await;
         self.trace.record_fault("DisksLost", &format!("nodes {nodes:?} of {}", directory.nodes.len()));
         for index in self.sites[0].hosts.len() - nodes.len()..self.sites[0].hosts.len() {
             self.sites[0].stop(index, true).await;
@@ -160,7 +171,7 @@ impl TwoSiteRun {
         }
         self.sites[0].start(0).await;
         self.update_client_endpoints();
-        Ok(Loss { nodes, has_damaged_files: false, recent_splits, real_records })
+        Ok(Loss { nodes, has_damaged_files: false, recent_splits, samples })
     }
 
     /// Returns the report of the recovery, or `None` if it is rightly rejected.
@@ -314,21 +325,13 @@ impl TwoSiteRun {
         surviving.retain(|group, _| directory.shards.iter().any(|shard| shard.group == *group));
         check_recovered_is_prefix(&surviving, &books)?;
         for group in report.groups.iter().filter(|group| group.group > 0) {
-            let is_early = |record: &&fen_book::Transfer| {
-                // A marker does not advance the ledger's clock, and has its time in a field.
-                let is_marker = record.flags.contains(fen_book::TransferFlags::BURNED);
-                let time = record.timestamp.get().max(if is_marker { record.user_data_64 } else { 0 });
-                time.saturating_add(LOG_TIME_MARGIN_NS) < group.complete_until
-            };
-            let early = loss
-                .real_records
-                .get(&group.group)
-                .into_iter()
-                .flatten()
-                .take_while(is_early)
-                .copied()
-                .collect();
-            check_recovered_is_prefix(&ShardRecords::from([(group.group, early)]), &books)?;
+            let is_early = |(time, _): &&Sample| time + CLOCK_TOLERANCE_MS * 1_000_000 < group.complete_until;
+            let early =
+                loss.samples.iter().rfind(is_early).and_then(|(_, records)| records.get(&group.group));
+            check_recovered_is_prefix(
+                &ShardRecords::from([(group.group, early.cloned().unwrap_or_default())]),
+                &books,
+            )?;
         }
         let is_posted = |shard: u32, id: u128| {
             books.get(&shard).is_some_and(|records| records.iter().any(|record| record.id.get() == id))
