@@ -87,7 +87,7 @@ pub(super) async fn rebuild(
     let (lost, healthy): (Vec<u32>, Vec<u32>) =
         directory.shards_after_recovery().partition(|group| survey.lost_groups.contains(group));
     let suspense: Vec<AccountId> = request.suspense_accounts.iter().copied().map(AccountId::new).collect();
-    SuspenseAccounts::check_served(&directory, &lost, &suspense).map_err(rejection_error)?;
+    SuspenseAccounts::check_served(&directory, &lost, &suspense)?;
     let mut work = Work {
         sources: sources.clone(),
         directory,

@@ -11,6 +11,7 @@
 
 use super::report::RecoveredTransfer;
 use super::steps::{LostShardStep, has_posted};
+use crate::backup::{BackupError, rejection_error};
 use crate::directory::Directory;
 use bytes::Bytes;
 use data_encoding::HEXLOWER;
@@ -65,11 +66,13 @@ impl SuspenseAccounts {
         directory: &Directory,
         shards: &[u32],
         named: &[AccountId],
-    ) -> Result<(), String> {
+    ) -> Result<(), BackupError> {
         let is_unused =
             |account: &&AccountId| !shards.iter().any(|group| Self::is_served(directory, *group, **account));
         named.iter().find(is_unused).map_or(Ok(()), |account| {
-            Err(format!("the suspense account {account} is on no lost shard: fen cluster locate shows an account's shard"))
+            Err(rejection_error(format!(
+                "the suspense account {account} is on no lost shard: fen cluster locate shows an account's shard"
+            )))
         })
     }
 

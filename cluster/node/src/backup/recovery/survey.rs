@@ -56,7 +56,7 @@ impl Survey {
             }
             sleep(RETRY_INTERVAL).await;
         }
-        survey.check_request(context.node_id.0, request).map_err(rejection_error)?;
+        survey.check_request(context.node_id.0, request)?;
         Ok(survey)
     }
 
@@ -141,37 +141,39 @@ impl Survey {
         Ok(())
     }
 
-    fn check_request(&self, own: u64, request: &RecoveryRequest) -> Result<(), String> {
+    fn check_request(&self, own: u64, request: &RecoveryRequest) -> Result<(), BackupError> {
         let directory = &self.directory;
         if let Some(node) = request.lost_nodes.iter().find(|node| self.nodes.contains_key(node)) {
-            return Err(format!("node {node} responds, so it is not lost"));
+            return Err(rejection_error(format!("node {node} responds, so it is not lost")));
         }
         if let Some(node) =
             request.lost_nodes.iter().find(|node| !directory.is_current_or_removed_node(**node))
         {
-            return Err(format!("there is no node {node}"));
+            return Err(rejection_error(format!("there is no node {node}")));
         }
         if self.lost_groups.is_empty() {
             return Ok(());
         }
         if directory.standby.is_some() || directory.site_fence.is_some() {
-            return Err(
-                "only a primary site can be recovered: create a standby again from a backup".to_owned()
-            );
+            return Err(rejection_error(
+                "only a primary site can be recovered: create a standby again from a backup",
+            ));
         }
         if !directory.is_upgraded() {
-            return Err(
-                "the cluster has not finished its upgrade: restore it with fen cluster restore".to_owned()
-            );
+            return Err(rejection_error(
+                "the cluster has not finished its upgrade: restore it with fen cluster restore",
+            ));
         }
         if !directory.nodes.contains_key(&own) || directory.departing_nodes.contains(&own) {
-            return Err(format!("node {own} is leaving the cluster or has left it: stop it, and retry"));
+            return Err(rejection_error(format!(
+                "node {own} is leaving the cluster or has left it: stop it, and retry"
+            )));
         }
         let unnamed = &(&self.lost_nodes - &request.lost_nodes) - &directory.departing_nodes;
         match unnamed.first().filter(|_| request.is_confirmed || !request.lost_nodes.is_empty()) {
-            Some(node) => Err(format!(
+            Some(node) => Err(rejection_error(format!(
                 "node {node} does not respond, and may have a later replica: start it, or name it with --lost"
-            )),
+            ))),
             None => Ok(()),
         }
     }
