@@ -24,6 +24,8 @@ pub struct ClusterStatus {
     pub releases: Vec<wire::NodeVersionInfo>,
     /// Unresponsive nodes, with the error for each.
     pub silent: Vec<(u64, String)>,
+    /// The voting replicas, by group and node, that their responding node has not started.
+    pub unstarted_replicas: BTreeSet<(u32, u64)>,
     /// The health of the responding nodes.
     pub healths: Vec<wire::HealthReply>,
     /// Whether the node that supplied `reply` is missing from most other nodes' membership lists. If so, that node was
@@ -90,6 +92,7 @@ impl ClusterStatus {
             merge_group(reply.node, status);
         }
         let (mut known_count, mut unknown_count) = (0, 0);
+        let mut started: BTreeMap<u64, BTreeSet<u32>> = BTreeMap::new();
         for (node, response) in response {
             match response {
                 Ok((response, health)) => {
@@ -97,6 +100,7 @@ impl ClusterStatus {
                         let is_known = response.nodes.iter().any(|entry| entry.id == reply.node);
                         *(if is_known { &mut known_count } else { &mut unknown_count }) += 1;
                     }
+                    started.insert(node, response.groups.iter().map(|status| status.group).collect());
                     response.groups.into_iter().for_each(|status| merge_group(node, status));
                     healths.extend(health);
                 }
@@ -108,10 +112,14 @@ impl ClusterStatus {
         for group in healths.iter().flat_map(|health| &health.groups).map(|probe| probe.group) {
             groups.entry(group).or_insert_with(|| wire::RaftGroupStatus { group, ..Default::default() });
         }
-        let groups = groups.into_values().collect();
+        let voters =
+            groups.values().flat_map(|status| status.voters.iter().map(|node| (status.group, *node)));
+        let is_unstarted =
+            |(group, node): &(u32, u64)| started.get(node).is_some_and(|groups| !groups.contains(group));
         let mut status = Self {
             reply,
-            groups,
+            unstarted_replicas: voters.filter(is_unstarted).collect(),
+            groups: groups.into_values().collect(),
             silent: unresponsive,
             healths,
             has_left: unknown_count > known_count,
@@ -159,7 +167,7 @@ impl ClusterStatus {
         self.silent.iter().map(|(node, _)| *node).chain(rejected).collect()
     }
 
-    /// Counts a Raft group's voters that are unresponsive, rejected by peers, stopped, or unreachable from the leader.
+    /// Counts a Raft group's voters that are unresponsive, rejected by peers, not running, or unreachable from the leader.
     pub(crate) fn unavailable_voter_count(&self, group: &wire::RaftGroupStatus) -> usize {
         let mut lost = self.unresponsive_or_rejected_nodes();
         lost.extend(group.lags.iter().filter(|lag| lag.is_silent).map(|lag| lag.node));
@@ -169,7 +177,8 @@ impl ClusterStatus {
                 .filter(|health| replica_stop_reason(health, group.group).is_some())
                 .map(|health| health.node),
         );
-        group.voters.iter().filter(|node| lost.contains(node)).count()
+        let is_unstarted = |node: u64| self.unstarted_replicas.contains(&(group.group, node));
+        group.voters.iter().filter(|node| lost.contains(node) || is_unstarted(**node)).count()
     }
 
     /// Counts a Raft group's voting replicas that are running and reachable from its leader.
@@ -244,6 +253,10 @@ mod tests {
         let healthy = status_with(Ok((response(3, vec![group(1, 2, &[])]), None)));
         assert_eq!((healthy.groups[0].lags.len(), healthy.tolerated_node_failures()), (2, Some(1)));
         assert_eq!(status_with(Err("nothing".to_owned())).tolerated_node_failures(), Some(0));
+        let copying = status_with(Ok((response(3, Vec::new()), None)));
+        let codes: Vec<_> = copying.diagnoses().into_iter().map(|diagnosis| diagnosis.code).collect();
+        assert_eq!(copying.tolerated_node_failures(), Some(0));
+        assert_eq!(codes, ["quorum_at_risk", "replica_not_started"]);
     }
 
     #[test]

@@ -295,6 +295,13 @@ fn replica_problems(status: &ClusterStatus, group: &wire::RaftGroupStatus) -> Ve
             remedy,
         ));
     }
+    for (_, node) in status.unstarted_replicas.range((group.group, 0)..=(group.group, u64::MAX)) {
+        problems.push(Diagnosis::new(
+            "replica_not_started",
+            format!("{name}: node {node} has not started its replica"),
+            "wait while it replays its log or copies the ledger; otherwise read that node's log",
+        ));
+    }
     // The lag of a replica that has not yet responded to a new leader is unknown.
     for lag in group.lags.iter().filter(|lag| lag.entries > REPLICA_LAG_WARNING_ENTRIES && !lag.is_unheard) {
         problems.push(Diagnosis::new(

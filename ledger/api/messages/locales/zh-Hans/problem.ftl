@@ -10,6 +10,7 @@ problem-node_unresponsive = 有节点没有响应。请启动它；如磁盘已�
 problem-replica_unreachable = 主导节点无法连接某个副本。请检查节点之间的网络。
 problem-partial_partition = 有节点与主导节点之间没有直接连接。请检查节点之间的网络。
 problem-quorum_at_risk = 再有一个节点故障，就会有分片停止服务。请先恢复故障节点。
+problem-replica_not_started = 有节点尚未启动其副本。请等待它重放日志或复制账本，否则请查看该节点的日志。
 problem-replica_behind = 有副本落后超过 1,000 条日志。请检查该节点的磁盘和网络。
 problem-under_replicated = 有分片的副本少于应有的数量。请增加节点。
 problem-timestamps_ahead = 有分片的时间戳比时钟快一秒以上。请校准各节点的时钟。
