@@ -28,8 +28,9 @@ pub trait ApplyObserver: Send + Sync {
     /// checkpoint.
     fn on_apply(&self, shard: u32, position: LogPosition, entry_batch: &EntryBatch);
 
-    /// Called before a shard starts as a copy of its parent's state after `applied` commands.
-    fn on_shard_copy(&self, shard: u32, parent: u32, applied: u64);
+    /// Called before a shard starts as a copy of its parent at an index of the parent's log. The ledger has applied this
+    /// many commands, which after a recovery include some of its own.
+    fn on_shard_copy(&self, shard: u32, parent: u32, parent_log_index: u64, applied: u64);
 }
 
 /// The runtime dependencies of a node. See the module documentation.

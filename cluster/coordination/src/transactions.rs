@@ -1,6 +1,10 @@
 //! Runs [transactions](fen_shard::transaction) on a cluster, and resolves the claims that their coordinators have left.
+//!
+//! **Invariant.** A request sends no step after a recovery has fenced its node's peers. A claim that it holds may be lost, and
+//! the recovery repeats only what was decided before it read the logs.
 
 use bytes::Bytes;
+use fen_api::ErrorCause;
 use fen_base::clock::ProposalClock as _;
 use fen_base::entry_batch::PackedCommand;
 use fen_base::error::ServeError;
@@ -15,13 +19,14 @@ use fen_shard::transaction::Transaction;
 use futures_util::future::join_all;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
+use tokio::sync::watch;
 use tokio::time::Instant;
 
 /// How often a leader looks at its shard's claims. It resolves those that it sees twice.
 const CLAIM_POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// The timeout for one attempt to resolve them.
 const RESOLUTION_TIMEOUT: Duration = Duration::from_secs(2);
-/// The timeout for one step, which must not outlast the loss and the recovery of a shard.
+/// The timeout for one step, during which the other sides stay claimed.
 const STEP_TIMEOUT: Duration = Duration::from_secs(10);
 /// The longest pause before a retry.
 const PAUSE_MAX: Duration = Duration::from_millis(100);
@@ -29,9 +34,14 @@ const PAUSE_MAX: Duration = Duration::from_millis(100);
 struct RoutedShards<'a> {
     router: &'a ShardRouter,
     deadline: Instant,
+    recovery_fence: watch::Receiver<BTreeSet<u64>>,
 }
 
 impl<'a> RoutedShards<'a> {
+    fn new(router: &'a ShardRouter, deadline: Instant) -> Self {
+        Self { router, deadline, recovery_fence: router.handshake_context().watch_given_up_nodes() }
+    }
+
     /// Fails if a shard is known to be lost. Funds that are claimed for a lost decider stay in doubt until it returns.
     async fn for_transactions(
         router: &'a ShardRouter,
@@ -44,7 +54,7 @@ impl<'a> RoutedShards<'a> {
         let lost: BTreeSet<GroupId> =
             shards.map(GroupId).filter(|group| router.fail_fast_limiter().has_outage(*group)).collect();
         router.require_available_shards(lost, deadline).await?;
-        Ok(Self { router, deadline })
+        Ok(Self::new(router, deadline))
     }
 }
 
@@ -52,7 +62,12 @@ impl Shards for RoutedShards<'_> {
     async fn submit(&self, shard: u32, command: PackedCommand) -> Result<Bytes, ServeError> {
         let request = PeerRequest::SubmitCommand(command);
         let deadline = self.deadline.min(Instant::now() + STEP_TIMEOUT);
-        Ok(self.router.request_from_leader(GroupId(shard), &request, deadline).await?.bytes)
+        let mut fence = self.recovery_fence.clone();
+        tokio::select! {
+            biased;
+            _fenced = fence.changed() => Err(ServeError::unavailable(ErrorCause::NoQuorum, "the cluster is being recovered: retry")),
+            response = self.router.request_from_leader(GroupId(shard), &request, deadline) => Ok(response?.bytes),
+        }
     }
 
     fn shard_of_slot(&self, slot: Slot) -> u32 {
@@ -117,7 +132,7 @@ pub async fn run_claim_recovery(router: ShardRouter) {
                 }
             }
         }
-        let shards = &RoutedShards { router: &router, deadline: Instant::now() + RESOLUTION_TIMEOUT };
+        let shards = &RoutedShards::new(&router, Instant::now() + RESOLUTION_TIMEOUT);
         let resolutions = old.into_iter().map(|((shard, decider), claims)| {
             tracing::debug!(
                 shard,

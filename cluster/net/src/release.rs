@@ -243,6 +243,11 @@ impl HandshakeContext {
         self.given_up_nodes.send_replace(nodes);
     }
 
+    /// Returns a receiver that changes whenever a recovery fences this node's peers.
+    pub fn watch_given_up_nodes(&self) -> watch::Receiver<BTreeSet<u64>> {
+        self.given_up_nodes.subscribe()
+    }
+
     /// Returns whether a node is one of those.
     pub fn is_given_up(&self, node: NodeId) -> bool {
         self.given_up_nodes.borrow().contains(&node.0)

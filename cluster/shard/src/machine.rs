@@ -225,6 +225,7 @@ impl ShardMachine {
             observer.on_shard_copy(
                 self.shard_number,
                 slot_ownership.shard,
+                self.copied_parent_log_index,
                 self.shard_ledger.shard().applied().get(),
             );
         }

@@ -170,7 +170,7 @@ async fn serve(config: Config, arguments: &Arguments) -> Result<Exit, Failure> {
         }
     })?;
     node.set_config_file(arguments.config.clone());
-    // A node that has restarted itself may no longer have a reader.
+    // A node that has restarted itself may have lost its reader.
     let _unread = print_stdout(&format!("{node_label} is up: {addresses}\n"));
     tracing::info!(release = env!("CARGO_PKG_VERSION"), "started {node_label}: {addresses}");
     let (mut terminated, mut interrupted) =

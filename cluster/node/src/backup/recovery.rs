@@ -3,7 +3,8 @@
 //!
 //! ```text
 //! 1. survey      which nodes respond, which groups are lost, and who has the longest log of each    survey.rs
-//! 2. fence       every survivor rejects the lost nodes; the survey is repeated                      ../given_up.rs
+//! 2. fence       every survivor rejects the lost nodes and drops its transactions; a split is       ../given_up.rs
+//!                aborted or past aborting; the survey is repeated
 //! 3. rebuild     each lost group's longest history                                                  ../history.rs
 //! 4. reconcile   each lost shard repeats its side of what the other shards' logs prove              rebuild.rs
 //! 5. install     the node restarts as the only voter of the lost groups, after a gap in their logs  install.rs
@@ -32,16 +33,20 @@ use super::history::{Sources, remove_files};
 use super::peers::{Peers, Request};
 use super::{BackupDirectory, BackupError, file_error, rejection_error};
 use crate::NodeContext;
+use crate::directory::DirectoryChange;
 use fen_base::config::{BackupConfig, Config};
 use fen_base::environment::NodeEnvironment;
 use parking_lot::Mutex;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::time::Duration;
 use survey::Survey;
+use tokio::time::Instant;
 
 /// The scratch directory within the node's data directory.
 const SCRATCH_DIR: &str = "recovery";
+const DIRECTORY_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// What a node needs to recover groups, and the state of its latest request.
 pub struct NodeRecovery {
@@ -187,6 +192,7 @@ async fn run(context: &Arc<NodeContext>, request: &RecoveryRequest) -> Result<Re
     }
     let carry_out = async {
         fence(context, &survey, &survey.lost_nodes, true).await?;
+        settle_split(context, &survey).await?;
         let request = RecoveryRequest { lost_nodes: survey.lost_nodes.clone(), ..request.clone() };
         let survey = Survey::take(context, &sources, &request).await?;
         let rebuilt = rebuild::rebuild(context, &sources, survey, &request).await?;
@@ -204,6 +210,19 @@ async fn run(context: &Arc<NodeContext>, request: &RecoveryRequest) -> Result<Re
     }
     context.restart_requested.notify_one();
     Ok(RecoveryState::Running(format!("node {} is restarting", context.node_id.0)))
+}
+
+/// Aborts a split whose new shard cannot have taken over. A cluster directory with a quorum could otherwise let it take over
+/// while its parent is rebuilt with all its customers.
+async fn settle_split(context: &NodeContext, survey: &Survey) -> Result<(), BackupError> {
+    if survey.rebuilt_directory.is_some() {
+        return Ok(());
+    }
+    let change =
+        DirectoryChange::Recover { lost: BTreeSet::new(), node: context.node_id.0, shards: Vec::new() };
+    let submitted =
+        context.shard_router.submit_directory_change(&change, Instant::now() + DIRECTORY_TIMEOUT).await;
+    submitted.map_err(rejection_error)
 }
 
 /// Makes all surviving nodes reject some nodes, or admit them again.

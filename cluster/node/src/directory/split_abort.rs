@@ -54,7 +54,7 @@ impl Directory {
             return if is_over { Ok(()) } else { Err(ChangeError::UnknownSplit { group }) };
         };
         let restart_on = match change {
-            SplitChange::Release { .. } if split.outcome.is_some() => {
+            SplitChange::Release { .. } | SplitChange::Copied { .. } if split.outcome.is_some() => {
                 return Err(ChangeError::SplitAborted);
             }
             SplitChange::Copied { copied_parent_log_index, .. } => {

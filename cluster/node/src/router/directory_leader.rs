@@ -101,7 +101,8 @@ impl ShardRouter {
         ))
     }
 
-    pub(crate) fn handshake_context(&self) -> &HandshakeContext {
+    /// Returns what this node knows of its peers' identities.
+    pub fn handshake_context(&self) -> &HandshakeContext {
         self.peer_connections.handshake_context()
     }
 }

@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 /// The positions that delimit a replica's log, and the voters that it names last.
 #[derive(Clone, Debug)]
 pub struct LogExtent {
-    /// The last entry that is no longer in the log.
+    /// The last purged entry.
     pub purged: Option<LogPosition>,
     /// The last entry that the replica knows to be committed.
     pub committed: Option<LogPosition>,

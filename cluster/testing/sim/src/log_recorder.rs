@@ -14,11 +14,14 @@ use std::sync::{Mutex, PoisonError};
 /// The term and entry batch at each index of a log.
 pub(crate) type ShardLog = BTreeMap<u64, (u64, EntryBatch)>;
 
+/// A shard, and an index of its log.
+type ParentPosition = (u32, u64);
+
 /// A record of all applied log entries. See the module documentation.
 pub struct LogRecorder {
     pub(crate) logs_by_shard: Mutex<BTreeMap<u32, ShardLog>>,
-    /// For each shard, its parent shard and the index that the parent had applied.
-    pub(crate) split_origin_by_shard: Mutex<BTreeMap<u32, (u32, u64)>>,
+    /// For each shard, its parent with the log index of the copy, and the number of commands that the parent had applied.
+    pub(crate) split_origin_by_shard: Mutex<BTreeMap<u32, (ParentPosition, u64)>>,
     pub(crate) trace: RunTrace,
 }
 
@@ -44,9 +47,10 @@ impl ApplyObserver for LogRecorder {
         }
     }
 
-    fn on_shard_copy(&self, shard: u32, parent: u32, applied: u64) {
+    fn on_shard_copy(&self, shard: u32, parent: u32, parent_log_index: u64, applied: u64) {
         let mut copies = self.split_origin_by_shard.lock().unwrap_or_else(PoisonError::into_inner);
-        if *copies.entry(shard).or_insert((parent, applied)) != (parent, applied) {
+        let origin = (parent, parent_log_index);
+        if copies.entry(shard).or_insert((origin, applied)).0 != origin {
             self.trace.record_failure(&format!(
                 "shard {shard}: replicas started from different copies of the parent"
             ));

@@ -4,7 +4,7 @@
 //! read as they survived, so no lost shard gives up an entry because of another. Each lost shard then repeats its steps
 //! (`reconcile.rs`).
 //!
-//! **Invariants.** If a log no longer reaches back to the end of a lost shard's, the clearing accounts between the two must
+//! **Invariants.** If a log does not reach back to the end of a lost shard's, the clearing accounts between the two must
 //! balance where it starts. Every ledger must agree with the cluster directory on its customers and grants. Otherwise the
 //! recovery is rejected.
 

@@ -118,7 +118,7 @@ impl LogRecorder {
     fn initial_state(&self, logs: &BTreeMap<u32, ShardLog>, shard: u32) -> ShardLedger {
         let copied =
             self.split_origin_by_shard.lock().unwrap_or_else(PoisonError::into_inner).get(&shard).copied();
-        let Some((parent, applied)) = copied else { return empty_ledger(shard) };
+        let Some(((parent, _), applied)) = copied else { return empty_ledger(shard) };
         let (mut book, mut has_released) = (self.initial_state(logs, parent), false);
         for (_, entry_batch) in logs.get(&parent).into_iter().flatten().map(|(_, entry)| entry) {
             // Not every command is counted: the one that releases customers to the new shard may not be.
