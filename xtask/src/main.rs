@@ -152,7 +152,7 @@ const UPDATE_GOLDEN_FILES_STEPS: &[CargoStep] = &[
 
 /// Checks formatting, runs clippy on every target and builds the API docs of every package.
 fn run_lints() -> Result<(), ExitCode> {
-    install_kafka_client()?;
+    install_kafka_build_tools()?;
     run_cargo_steps(LINT_STEPS)?;
     build_api_docs()
 }
@@ -188,7 +188,7 @@ fn rustdoc_wrapper() -> PathBuf {
 
 /// Installs the Debian packages that the optional features and the end-to-end tests need.
 fn install_system_packages() -> Result<(), ExitCode> {
-    install_kafka_client()?;
+    install_kafka_build_tools()?;
     install_browser()?;
     // Packaging and the checks of the systemd units, the Helm chart, the ISO 20022 messages and the drill run these programs.
     for (program, package) in [
@@ -211,7 +211,7 @@ fn prepare_cargo_test_arguments() -> Result<&'static [&'static str], ExitCode> {
     if std::env::var_os("FEN_TEST_FEATURES").is_none() {
         return Ok(CARGO_TEST_ARGUMENTS);
     }
-    install_kafka_client()?;
+    install_kafka_build_tools()?;
     Ok(TEST_WITH_FEATURES)
 }
 
@@ -387,13 +387,14 @@ fn install_browser() -> Result<(), ExitCode> {
     if missing.is_empty() { Ok(()) } else { install_packages(&missing) }
 }
 
-/// Installs the Apache Kafka client library that `fen-relay` uses, if it is missing.
-fn install_kafka_client() -> Result<(), ExitCode> {
-    let probe = command_without_package_env("pkg-config").args(["--exists", "rdkafka"]).status();
-    if probe.is_ok_and(|status| status.success()) {
+/// Installs what the Apache Kafka client of `fen-relay` is built with, if any of it is missing.
+fn install_kafka_build_tools() -> Result<(), ExitCode> {
+    let script = "pkg-config --exists openssl zlib && command -v make && command -v c++";
+    let probe = command_without_package_env("sh").args(["-c", script]).output();
+    if probe.is_ok_and(|output| output.status.success()) {
         return Ok(());
     }
-    install_packages(&["librdkafka-dev", "pkg-config"])
+    install_packages(&["g++", "libssl-dev", "make", "pkg-config", "zlib1g-dev"])
 }
 
 fn install_packages(names: &[&str]) -> Result<(), ExitCode> {
@@ -427,7 +428,7 @@ fn test_browser(arguments: &[String]) -> Result<(), ExitCode> {
 fn run_relay_delivery_tests(arguments: &[String]) -> Result<(), ExitCode> {
     install_python_tools("ops/relay/check/requirements.txt")?;
     if !arguments.iter().any(|argument| argument == "--program") {
-        install_kafka_client()?;
+        install_kafka_build_tools()?;
     }
     let (program, passthrough) =
         find_or_build_program(arguments, &["--package", "fen-relay", "--features", "fen-relay/kafka"])?;
@@ -450,6 +451,7 @@ fn check_exports() -> Result<(), ExitCode> {
 fn package_binary(arguments: &[String]) -> Result<(), ExitCode> {
     let specified = arguments.iter().skip_while(|argument| *argument != "--program").nth(1);
     if specified.is_none() {
+        install_kafka_build_tools()?;
         run_cargo(&[
             "build",
             "--profile",
@@ -462,7 +464,7 @@ fn package_binary(arguments: &[String]) -> Result<(), ExitCode> {
             "--package",
             "fen-relay",
             "--features",
-            "fen/s3,fen/traces",
+            "fen/s3,fen/traces,fen-relay/kafka",
         ])?;
     }
     let program = specified.map_or("target/dist/fen", String::as_str);
@@ -521,7 +523,7 @@ fn main() -> ExitCode {
     let result = match task {
         "test" => run_tests(rest),
         "lint" => run_lints(),
-        "install" if rest == ["--libraries"] => install_kafka_client(),
+        "install" if rest == ["--libraries"] => install_kafka_build_tools(),
         "install" => install_system_packages(),
         "check" => run_lints().and_then(|()| tests::run(CARGO_TEST_ARGUMENTS, None)),
         "fix" => run_cargo_steps(AUTO_FIX_STEPS),

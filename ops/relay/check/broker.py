@@ -1,7 +1,8 @@
 """A Kafka broker for tests: one in-memory node that implements the transactions of the protocol.
 
 It gives the guarantees of `isolation.level=read_committed`: consumers see a transaction atomically, and a fenced producer
-cannot write. librdkafka's own mock cluster exposes aborted records and does not fence producers.
+cannot write. librdkafka's own mock cluster exposes aborted records and does not fence producers. Clients must use TLS
+and SCRAM.
 
 Protocol: https://kafka.apache.org/protocol. Record batches are stored unchanged, apart from their offsets.
 """
@@ -9,15 +10,22 @@ Protocol: https://kafka.apache.org/protocol. Record batches are stored unchanged
 from __future__ import annotations
 
 import asyncio
+import ssl
 import struct
+import subprocess
 import threading
 from collections.abc import Callable
 from dataclasses import dataclass, field
+from pathlib import Path
 
-UNKNOWN_TOPIC, OUT_OF_ORDER, FENCED, BAD_STATE, UNSUPPORTED = 3, 45, 47, 48, 35
+import scram
+
+UNKNOWN_TOPIC, OUT_OF_ORDER, FENCED, BAD_STATE, UNSUPPORTED, AUTHENTICATION_FAILED = 3, 45, 47, 48, 35, 58
+USER, PASSWORD = "relay", "test password"
 # By API key: the supported versions. None has a flexible header.
 VERSIONS = {0: (0, 3), 1: (0, 4), 2: (0, 2), 3: (0, 4), 8: (0, 2), 9: (0, 1), 10: (0, 1), 11: (0, 2), 12: (0, 1), 13: (0, 1)}
 VERSIONS |= {14: (0, 1), 18: (0, 0), 22: (0, 1), 24: (0, 0), 25: (0, 0), 26: (0, 0), 28: (0, 0)}
+VERSIONS |= {17: (0, 1), 36: (0, 0)}
 
 
 class Reader:
@@ -90,7 +98,13 @@ class Partition:
 class Broker:
     """Serves in a thread of its own until it is stopped."""
 
-    def __init__(self, topics: dict[str, int]) -> None:
+    def __init__(self, topics: dict[str, int], folder: Path) -> None:
+        self.certificate, key = folder / "broker.pem", folder / "broker.key"
+        request = ["openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", "/CN=broker"]
+        names = ["-addext", "subjectAltName=IP:127.0.0.1", "-keyout", str(key), "-out", str(self.certificate)]
+        subprocess.run(request + names, check=True, capture_output=True)
+        self.tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        self.tls.load_cert_chain(self.certificate, key)
         self.partitions = {(topic, number): Partition() for topic, count in topics.items() for number in range(count)}
         self.producers: dict[str, Producer] = {}
         self.is_down = False
@@ -103,9 +117,19 @@ class Broker:
         self.thread.start()
         is_ready.wait(10)
 
+    def client_settings(self) -> dict[str, str]:
+        """Returns the settings with which librdkafka is admitted."""
+        return {
+            "security.protocol": "sasl_ssl",
+            "ssl.ca.location": str(self.certificate),
+            "sasl.mechanism": scram.MECHANISM,
+            "sasl.username": USER,
+            "sasl.password": PASSWORD,
+        }
+
     def run(self, is_ready: threading.Event) -> None:
         asyncio.set_event_loop(self.loop)
-        server = self.loop.run_until_complete(asyncio.start_server(self.serve, "127.0.0.1", 0))
+        server = self.loop.run_until_complete(asyncio.start_server(self.serve, "127.0.0.1", 0, ssl=self.tls))
         self.port = server.sockets[0].getsockname()[1]
         is_ready.set()
         self.loop.run_forever()
@@ -131,25 +155,35 @@ class Broker:
 
     async def serve(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         self.connections.add(writer)
+        login = scram.Exchange(USER, PASSWORD)
         try:
             while not self.is_down:
                 (length,) = struct.unpack(">i", await reader.readexactly(4))
                 request = Reader(await reader.readexactly(length))
                 key, version, correlation = request.take("h"), request.take("h"), request.take("i")
                 request.text()
-                answer = await self.answer(key, version, request)
+                answer = await self.answer(key, version, request, login)
                 writer.write(struct.pack(">ii", len(answer) + 4, correlation) + answer)
                 await writer.drain()
-        except (asyncio.IncompleteReadError, asyncio.CancelledError, ConnectionError):
+        except (asyncio.IncompleteReadError, asyncio.CancelledError, ConnectionError, ssl.SSLError):
             pass
         finally:
             self.connections.discard(writer)
             writer.close()
 
-    async def answer(self, key: int, version: int, request: Reader) -> bytes:
+    async def answer(self, key: int, version: int, request: Reader, login: scram.Exchange) -> bytes:
         if key == 18:
             versions = [struct.pack(">hhh", api, *known) for api, known in sorted(VERSIONS.items())]
             return struct.pack(">h", 0 if version == 0 else UNSUPPORTED) + many(versions)
+        if key == 17:
+            return struct.pack(">h", 0) + many([text(scram.MECHANISM)])
+        if key == 36:
+            response = login.respond(request.bytes(request.take("i")).decode())
+            if response is None:
+                return struct.pack(">h", AUTHENTICATION_FAILED) + text("invalid credentials") + struct.pack(">i", 0)
+            return struct.pack(">h", 0) + text(None) + struct.pack(">i", len(response)) + response.encode()
+        if not login.is_authenticated:
+            raise ConnectionError("the client is not authenticated")
         if key == 1:
             return await self.fetch(request)
         answers = {0: self.produce, 2: self.list_offsets, 3: self.metadata, 10: self.coordinator}

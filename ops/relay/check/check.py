@@ -146,6 +146,7 @@ def wait_until(what: str, condition) -> None:
 
 def configure(nodes: Nodes, broker: Broker, receiver: Receiver, work: Path) -> None:
     (work / "secret").write_text(SECRET + "\n")
+    settings = "\n".join(f'"{name}" = "{value}"' for name, value in broker.client_settings().items())
     (work / "relay.toml").write_text(f"""
 cluster = {json.dumps(nodes.addresses)}
 certificates = "cluster"
@@ -169,6 +170,9 @@ below = "0.00"
 brokers = ["127.0.0.1:{broker.port}"]
 topic = "{TOPIC}"
 positions = "{POSITIONS}"
+[kafka.client]
+"compression.type" = "zstd"
+{settings}
 """)
 
 
@@ -213,6 +217,7 @@ def read_kafka(broker: Broker) -> Iterator[tuple[int, dict]]:
             "isolation.level": "read_committed",
             "enable.partition.eof": True,
             "enable.auto.commit": False,
+            **broker.client_settings(),
         }
     )
     for partition in range(SHARDS):
@@ -271,7 +276,7 @@ def main() -> None:
     rng = random.Random(arguments.seed)
     with tempfile.TemporaryDirectory() as folder:
         work = Path(folder)
-        nodes, broker, receiver = Nodes(arguments.fen.resolve(), work), Broker({TOPIC: SHARDS, POSITIONS: 1}), Receiver()
+        nodes, broker, receiver = Nodes(arguments.fen.resolve(), work), Broker({TOPIC: SHARDS, POSITIONS: 1}, work), Receiver()
         relay = None
         try:
             with Client(nodes.addresses, certificates=nodes.folder, timeout=120) as fen:
