@@ -67,11 +67,6 @@ pub fn is_reversal(transfer: &Transfer) -> bool {
     fen_book::reversal::reversed_payment_id(transfer).is_some()
 }
 
-/// Returns the id under which a receipt is assigned or returned.
-pub fn resolution_id(receipt: &Transfer) -> TransferId {
-    TransferId::new(FileIds::derive_id(receipt.id.get(), "suspense"))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;

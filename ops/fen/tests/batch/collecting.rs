@@ -3,100 +3,10 @@
 
 use super::fen;
 use super::nodes::Nodes;
+use crate::lender::{Lender, PRODUCT};
 use serde_json::{Value, json};
 use std::fs;
 use std::path::Path;
-
-const PRODUCT: &str = r#"ledger = 156
-period = { unit = "month", every = 1 }
-amortisation = "equal_principal"
-interest = "declining"
-interest_accrual = "per_period"
-day_count = "30/360"
-rounding = { mode = "half_up", to = "1" }
-"#;
-
-/// A lender on 15 January 2026. Account 10 is its cash. Customers 1001 and 1002 have just received the loans 1 and 2
-/// of 1,200.00, with twelve instalments of 100.00 on the 15th.
-struct Lender {
-    directory: tempfile::TempDir,
-    location: [String; 2],
-}
-
-impl Lender {
-    fn open() -> Self {
-        Self::at(["--data", "books"])
-    }
-
-    fn at(location: [&str; 2]) -> Self {
-        let lender = Self { directory: tempfile::tempdir().unwrap(), location: location.map(str::to_owned) };
-        lender.write("product.toml", &format!("id = \"2\"\n{PRODUCT}"));
-        lender.all(&[
-            "product product.toml",
-            "day-end run --through 2026-01-14",
-            "account open 10 --currency CNY --bank",
-        ]);
-        for loan in 1..=2 {
-            lender.ok(&format!("account open 100{loan} --currency CNY"));
-            lender.ok(&format!(
-                "loan disburse 100{loan} 1200.00 --product 2 --loan {loan} --annual-rate 0 --periods 12"
-            ));
-        }
-        lender
-    }
-
-    fn write(&self, name: &str, text: &str) {
-        fs::write(self.directory.path().join(name), text).unwrap();
-    }
-
-    /// Returns the exit code, and standard output followed by standard error.
-    fn run(&self, line: &str) -> (i32, String) {
-        let arguments: Vec<&str> = line.split(' ').chain(self.location.iter().map(String::as_str)).collect();
-        let output = fen::fen(&arguments).current_dir(self.directory.path()).output().unwrap();
-        (fen::code(&output), fen::stdout_text(&output) + &fen::stderr_text(&output))
-    }
-
-    #[track_caller]
-    fn exits(&self, code: i32, line: &str) -> String {
-        let (actual, printed) = self.run(line);
-        assert_eq!(actual, code, "{line}: {printed}");
-        printed
-    }
-
-    #[track_caller]
-    fn ok(&self, line: &str) -> String {
-        self.exits(0, line)
-    }
-
-    #[track_caller]
-    fn all(&self, lines: &[&str]) {
-        for line in lines {
-            self.ok(line);
-        }
-    }
-
-    #[track_caller]
-    fn json(&self, line: &str) -> Value {
-        let printed = self.ok(&format!("{line} --json"));
-        serde_json::from_str(&printed).unwrap_or_else(|_| panic!("{line}: {printed}"))
-    }
-
-    fn balance(&self, account: u32) -> i64 {
-        let found = self.json(&format!("account {account}"));
-        let side = |name: &str| found["position"]["account"][name].as_str().unwrap().parse::<i64>().unwrap();
-        side("credits_posted") - side("debits_posted")
-    }
-
-    fn principal_paid(&self, loan: u32) -> Value {
-        self.json(&format!("loan {loan}"))["paid"]["principal"].clone()
-    }
-
-    /// Returns the state and the amount paid of a loan's promise.
-    fn promise(&self, loan: u32, index: usize) -> String {
-        let promise = &self.json(&format!("collections show {loan}"))["promises"][index];
-        format!("{} {}", promise["state"], promise["paid"]).replace('"', "")
-    }
-}
 
 #[test]
 fn standing_repayments_collect_only_what_is_owed() {
@@ -243,9 +153,42 @@ fn receive_money(lender: &Lender) {
     lender.ok("verify");
 }
 
+/// Each receipt is first assigned in vain. It is then assigned to two loans, returned and reversed at the same time.
+fn resolve_receipts_from_several_desks(lender: &Lender) {
+    let rows = (1..=4).map(|number| format!("R{number},receive,10,0.0{number},CNY\n"));
+    lender.write(
+        "odd.csv",
+        &format!("id,act,debit_account,amount,currency\n{}", rows.collect::<Vec<_>>().concat()),
+    );
+    lender.ok("batch submit odd.csv");
+    for receipt in lender.json("suspense")["receipts"].as_array().unwrap() {
+        let id = receipt["id"].as_str().unwrap();
+        lender.exits(1, &format!("suspense assign {id} --loan 1 --on 2026-01-01"));
+        lender.exits(1, &format!("suspense return {id} --to 404"));
+        let desks = [
+            format!("suspense assign {id} --loan 1"),
+            format!("suspense assign {id} --loan 2"),
+            format!("suspense return {id} --to 1002"),
+            format!("reverse {id}"),
+        ];
+        let successes = std::thread::scope(|scope| {
+            let desks = desks.each_ref().map(|line| scope.spawn(|| lender.run(line).0 == 0));
+            desks.map(|desk| desk.join().unwrap())
+        });
+        assert_eq!(successes.iter().filter(|success| **success).count(), 1, "{successes:?}");
+    }
+    let suspense = &lender.json("account ffffffff-ffff-ffff-0000-000000009cfb")["position"]["account"];
+    assert_eq!(
+        (&suspense["debits_posted"], lender.json("suspense")),
+        (&suspense["credits_posted"], json!({"receipts": []}))
+    );
+}
+
 #[test]
 fn received_money_is_matched_or_waits_in_suspense() {
-    receive_money(&Lender::open());
+    let lender = Lender::open();
+    receive_money(&lender);
+    resolve_receipts_from_several_desks(&lender);
 }
 
 #[test]
@@ -271,6 +214,7 @@ fn cluster_books_receipts_and_runs_instructions_at_a_rest_day_end() {
     let endpoint = nodes.endpoints(&[1]).remove(0);
     let lender = Lender::at(["--endpoint", &endpoint]);
     receive_money(&lender);
+    resolve_receipts_from_several_desks(&lender);
 
     let bank = lender.json("account open --currency CNY --bank")["id"].as_str().unwrap().to_owned();
     assert_eq!(bank.parse::<u128>().unwrap() >> 64, u128::from(u64::MAX), "every shard has a part of it");

@@ -1,23 +1,23 @@
 //! Money in suspense: the work list, the loans that a receipt may belong to, and its assignment or return.
 //!
 //! There is no state besides the ledger's transfers. A receipt is any credit to a suspense account. It is assigned or
-//! returned under one id that is derived from its own, so it is open until that id exists, and a retry changes nothing.
+//! returned under the id of its reversal, so only one of the three can happen, and a retry changes nothing.
 
 use super::{PaymentFiles, PaymentFilesError};
 use crate::customer::{account_loans, customer_accounts};
 use crate::loan::LoanResponse;
-use crate::order::CommandOutcome;
+use crate::order::{CommandOutcome, post_unless_rejected};
+use fen_book::loan::command::{LoanCommand, LoanReply};
 use fen_book::loan::order::{LoanAction, LoanOperation};
-use fen_book::reversal::reversal_id;
-use fen_book::{Account, AccountId, BusinessDate, Code, LoanNumber, Transfer, TransferFlags};
+use fen_book::reversal::{returned_payment, reversal_id};
+use fen_book::{Account, AccountId, BusinessDate, Code, LoanNumber, Reply, Transfer, TransferFlags};
 use fen_connection::ConnectionError;
-use fen_ledger::StatementLine;
-use fen_payments::ids::is_reversal;
-use fen_payments::ids::resolution_id;
+use fen_ledger::{Body, StatementLine};
 use fen_payments::suspense::suspense_account;
 use fen_payments::texts::RemittanceInfo;
 use fen_payments::values::parse_id;
 use fen_terms::Day;
+use std::collections::HashSet;
 
 /// The largest ISO 4217 number.
 const CURRENCY_NUMBER_MAX: u32 = 999;
@@ -70,9 +70,10 @@ impl PaymentFiles<'_> {
         let ids = (1..=CURRENCY_NUMBER_MAX).map(|ledger| suspense_account(ledger).id).collect();
         for account in books.accounts(ids)?.into_iter().flatten() {
             let mut unexplained = account.credits_posted.get().wrapping_sub(account.debits_posted.get());
-            let mut has_reversals = false;
+            // A reversal that was rejected once has a later id.
+            let mut reversed = HashSet::new();
             self.visit_statement(account.id, |lines| {
-                has_reversals |= lines.iter().any(|line| is_reversal(&line.transfer));
+                reversed.extend(lines.iter().filter_map(|line| returned_payment(&line.transfer)));
                 let is_receipt = |line: &&StatementLine| {
                     let Transfer { credit_account_id, flags, .. } = line.transfer;
                     credit_account_id == account.id
@@ -84,11 +85,9 @@ impl PaymentFiles<'_> {
                     return Ok(true);
                 }
                 let resolutions =
-                    books.transfers(credits.iter().map(|line| resolution_id(&line.transfer)).collect())?;
-                let reversals =
                     books.transfers(credits.iter().map(|line| reversal_id(line.transfer.id)).collect())?;
-                for ((line, resolution), reversal) in credits.into_iter().zip(resolutions).zip(reversals) {
-                    if resolution.or(reversal).is_none() {
+                for (line, resolution) in credits.into_iter().zip(resolutions) {
+                    if resolution.is_none() && !reversed.contains(&line.transfer.id) {
                         unexplained = unexplained.wrapping_sub(line.transfer.amount.get());
                         let texts = store.remittance_for_statement_line(line).unwrap_or_default();
                         receipts.push(Receipt {
@@ -98,9 +97,8 @@ impl PaymentFiles<'_> {
                         });
                     }
                 }
-                // Once the open receipts add up to the balance, older history has none. A reversal breaks that sum if
-                // its receipt was assigned too.
-                Ok(unexplained != 0 || has_reversals)
+                // Once the open receipts add up to the balance, older history has none.
+                Ok(unexplained != 0)
             })?;
         }
         store.check_readable()?;
@@ -163,10 +161,17 @@ impl PaymentFiles<'_> {
         } else {
             LoanAction::Repay { account_id, amount, in_advance: None }
         };
-        let (id, effective_on) = (resolution_id(&receipt.transfer).get(), BusinessDate::from(on));
-        Ok(CommandOutcome::from(
-            &books.apply_loan_events(&[LoanOperation { id, loan_id, effective_on, act }])?[0],
-        ))
+        let (id, effective_on) = (reversal_id(receipt.transfer.id).get(), BusinessDate::from(on));
+        let events = [LoanOperation { id, loan_id, effective_on, act }];
+        // On several shards, even a rejected event would bind the id to its loan.
+        let preview = books.preview(Body::Loans(LoanCommand::Orders(events.to_vec()).encode()))?;
+        if let Reply::Loans(LoanReply::Orders(outcomes)) = &preview.reply
+            && let Some(rejection) =
+                outcomes.iter().map(CommandOutcome::from).find(|outcome| !outcome.is_success())
+        {
+            return Ok(rejection);
+        }
+        Ok(CommandOutcome::from(&books.apply_loan_events(&events)?[0]))
     }
 
     /// Pays a receipt to an account, by default the one that it came from.
@@ -179,7 +184,7 @@ impl PaymentFiles<'_> {
         to: Option<AccountId>,
     ) -> Result<CommandOutcome, ConnectionError> {
         let transfer = Transfer {
-            id: resolution_id(&receipt.transfer),
+            id: reversal_id(receipt.transfer.id),
             debit_account_id: receipt.transfer.credit_account_id,
             credit_account_id: to.unwrap_or(receipt.transfer.debit_account_id),
             amount: receipt.transfer.amount,
@@ -187,16 +192,7 @@ impl PaymentFiles<'_> {
             code: Code::new(1),
             ..Transfer::default()
         };
-        // A rejection can use up the id, after which the receipt could no longer be assigned.
-        let books = self.ledger.0;
-        let payee = books.account(transfer.credit_account_id)?;
-        if payee.is_none_or(|payee| payee.flags.contains(fen_book::AccountFlags::CLOSED)) {
-            let payee = transfer.credit_account_id;
-            return Err(ConnectionError::invalid_request(format!(
-                "account {payee} is closed or does not exist"
-            )));
-        }
-        Ok(CommandOutcome::from(&books.submit_transfers(&[transfer])?[0]))
+        post_unless_rejected(self.ledger.0, transfer)
     }
 
     /// Returns the loans that a clue points to and on which something is owed.
