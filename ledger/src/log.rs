@@ -8,6 +8,7 @@ use crate::error::{LedgerError, LedgerResult};
 use crate::skipped::SkippedCommandList;
 use crossbeam_channel::{Receiver, RecvTimeoutError, Sender};
 use fen_book::agreement::command::AgreementCommand;
+use fen_book::microfinance::TIMESTAMPS_PER_TRANSFER_WITH_TAKINGS;
 use fen_book::{Behaviour, Reply, Timestamp};
 use fen_store::disk_space::DiskSpace;
 use fen_store::wal::{GroupId, LogIndex, SegmentNumber, Wal, WalEntry, WalError};
@@ -176,7 +177,7 @@ impl LogThread {
         self.may_have_takings_loans |=
             matches!(submission.body, Body::Agreements(_)) && AgreementCommand::has_microfinance(body);
         let timestamps = if self.may_have_takings_loans {
-            command.timestamp_count_with_takings()
+            command.timestamp_count_with(TIMESTAMPS_PER_TRANSFER_WITH_TAKINGS)
         } else {
             command.timestamp_count()
         } as u64;

@@ -4,12 +4,13 @@
 //! | line | content |
 //! |---|---|
 //! | the first | `{"export": "loans", "version": 1}` |
-//! | `{"op": ...}` | a product, loan event, closed business date or account limit: when it was applied, its fields as named in `fen exec`, and the complete command in `encoded` |
+//! | `{"op": ...}` | a product, loan event, closed business date or account limit: when it was applied, its fields as named in `fen exec`, and the complete command in `encoded`. A reversal of an event that the ledger made has `events_between`, because a replay gives that event another id |
 //! | `{"loan": ...}` | a loan as of the business date, as returned by `lookup_loans` |
 //!
 //! **Limits.** Only embedded ledgers are supported; use a backup for a cluster. Loan ids are held in memory.
 
 use crate::{ExportError, ExportSelection, ExportSummary, file_error};
+use fen_book::agreement::command::AgreementCommand;
 use fen_book::loan::order::{LoanAction, LoanOperation};
 use fen_book::non_money::{NonMoneyCommand, NonMoneyRecord};
 use fen_json::loan_reply::LoanResponse;
@@ -19,6 +20,7 @@ use fen_ledger::past::HistorySource as _;
 use fen_ledger::{
     Change, FeedRequest, Ledger, LoanCommand, LoanNumber, ProductNumber, Transfer, TransferId, loan_posting,
 };
+use fen_workflows::formatting::is_user_visible_id;
 use std::collections::HashSet;
 use std::io::Write;
 use std::path::Path;
@@ -62,6 +64,9 @@ fn write(ledger: &Ledger, out: &mut dyn Write, destination: &Path) -> Result<Exp
             loans.add_loans_from_record(&record);
             let mut line = String::new();
             write_non_monetary_record(&mut line, &record);
+            if let Some(count) = count_events_since_reversed(ledger, &record)? {
+                line.insert_str(line.len() - 1, &format!(r#","events_between":{count}"#));
+            }
             emit(&(line + "\n"))?;
             written.records_written += 1;
         }
@@ -71,8 +76,12 @@ fn write(ledger: &Ledger, out: &mut dyn Write, destination: &Path) -> Result<Exp
         request.from = page.next;
     }
     for ids in loans.ids_in_opening_order.chunks(LOANS_PER_LOOKUP) {
-        for loan in ledger.lookup_loans(ids).map_err(|error| ledger_error(&error))?.iter().flatten() {
-            let loan = serde_json::to_string(&LoanResponse::from(loan)).expect("a loan always serialises");
+        let ids = ids.to_vec();
+        let found = ledger.look(move |book| {
+            ids.iter().filter_map(|id| LoanResponse::from_book(book, *id)).collect::<Vec<_>>()
+        });
+        for loan in found.map_err(|error| ledger_error(&error))? {
+            let loan = serde_json::to_string(&loan).expect("a loan always serialises");
             emit(&format!("{{\"loan\":{loan}}}\n"))?;
         }
     }
@@ -88,14 +97,40 @@ struct SeenLoans {
 
 impl SeenLoans {
     fn add_loans_from_record(&mut self, record: &NonMoneyRecord) {
-        let Ok(NonMoneyCommand::Loans(LoanCommand::Orders(events))) = record.decode_command() else { return };
-        for event in events {
-            let is_opening = event.act.opening().is_some();
-            if is_opening && self.ids.insert(event.loan_id) {
-                self.ids_in_opening_order.push(event.loan_id);
+        let opened: Vec<LoanNumber> = match record.decode_command() {
+            Ok(NonMoneyCommand::Loans(LoanCommand::Orders(events))) => {
+                events.iter().filter_map(|event| event.act.opening().map(|_| event.loan_id)).collect()
             }
-        }
+            Ok(NonMoneyCommand::Agreements(AgreementCommand::Orders(operations))) => operations
+                .iter()
+                .filter_map(|operation| operation.act.as_microfinance()?.new_loan_id())
+                .collect(),
+            Ok(_) | Err(_) => return,
+        };
+        self.ids_in_opening_order.extend(opened.into_iter().filter(|id| self.ids.insert(*id)));
     }
+}
+
+/// If a record reverses an event whose id is a timestamp, returns how many events the loan has between the two.
+fn count_events_since_reversed(
+    ledger: &Ledger,
+    record: &NonMoneyRecord,
+) -> Result<Option<usize>, ExportError> {
+    let Ok(NonMoneyCommand::Loans(LoanCommand::Orders(events))) = record.decode_command() else {
+        return Ok(None);
+    };
+    let [LoanOperation { id, loan_id, act: LoanAction::Reverse { event_id }, .. }] = events[..] else {
+        return Ok(None);
+    };
+    if is_user_visible_id(TransferId::new(event_id)) {
+        return Ok(None);
+    }
+    let count = ledger.look(move |book| {
+        let (_, events) = book.loan_events(loan_id)?;
+        let later = events.iter().skip_while(|event| event.operation.id != event_id).skip(1);
+        Some(later.take_while(|event| event.operation.id != id).count())
+    });
+    count.map_err(|error| ledger_error(&error))
 }
 
 /// Extracts the commands from a list of changes, excluding plain transfers. Commands that moved no money are

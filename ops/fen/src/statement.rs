@@ -9,6 +9,7 @@ use crate::i18n;
 use crate::ids::{parse_day, parse_id_or_iban, parse_typed_id};
 use crate::print::{self, Table};
 use clap::{Args, ValueEnum};
+use fen_connection::report_query;
 use fen_connection::{Connection, ConnectionError, ErrorCode};
 use fen_customers::CustomerFile;
 use fen_json::report;
@@ -21,8 +22,9 @@ use fen_ledger::{
 use fen_terms::Day;
 use fen_workflows::calendar;
 use fen_workflows::files::{RemittanceStore, payment_narrative, to_narrative};
-use fen_workflows::formatting::{is_first_posting_of_loan_event, is_user_visible_id};
+use fen_workflows::formatting::is_user_visible_id;
 use fen_workflows::loan::LoanComponent;
+use std::collections::HashSet;
 
 /// Print the statement of an account or a loan.
 #[derive(Args, Debug)]
@@ -366,6 +368,8 @@ fn loan_statement(
             &(report::loan_postings_with_requesters(loan, &postings, &requester_names) + "\n"),
         );
     }
+    let events = connection.run_report(report_query::LoanEvents(vec![loan]))?.into_iter().flatten();
+    let event_ids: HashSet<u128> = events.flat_map(|found| found.events).map(|event| event.id.0).collect();
     let account_name = |account| print::account_name(account).replace('_', " ");
     let table = Table::of(postings.iter().enumerate())
         .text(text!("cli-statement-value"), |(_, posting)| {
@@ -375,7 +379,7 @@ fn loan_statement(
             i18n::translate_name(loan_statement_entry(posting).unwrap_or_default())
         })
         .text(text!("cli-common-transfer"), |(_, posting)| {
-            if is_first_posting_of_loan_event(posting) {
+            if event_ids.contains(&posting.id.get()) {
                 print::format_id(posting.id.get())
             } else {
                 String::new()

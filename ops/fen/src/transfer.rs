@@ -275,7 +275,9 @@ pub(crate) fn run_reverse(arguments: &ReverseArguments, json: bool) -> Result<Ex
     };
     let found = if arguments.loan.is_some() { None } else { find(arguments.id, arguments.account)? };
     let name = print::format_id(arguments.id);
-    let Some(mut paid) = found.filter(|transfer| fen_ledger::loan_posting(transfer).is_none()) else {
+    let Some(mut paid) =
+        found.filter(|transfer| fen_ledger::loan_postings::loan_statement_entry(transfer).is_none())
+    else {
         if let Some(account) = arguments.account {
             let account = print::format_id(account);
             return Err(Failure::not_found(translate!(

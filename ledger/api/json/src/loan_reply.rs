@@ -74,7 +74,7 @@ responses! {
         rate: Option<String> as decimal [skip_serializing_if = "Option::is_none"] = Some(loan.rate.percent.to_string()),
         rate_per: Option<String> as RatePer [skip_serializing_if = "Option::is_none"] = Some(rate_period_name(loan.rate.basis).to_owned()),
         /// The date of the last change of the rate.
-        rate_since: Option<String> as date [skip_serializing_if = "Option::is_none"] = None,
+        rate_since: Option<String> as date [skip_serializing_if = "Option::is_none"],
         /// The annualised cost, including all fees.
         annual_cost: Option<String> as decimal = loan.annual_cost().to_response(),
         /// The part of `balances` that is owed today.
@@ -87,7 +87,7 @@ responses! {
         recovered: Option<MinorUnits> [skip_serializing_if = "Option::is_none"]
             = loan.given_up.as_ref().map(|given_up| given_up.recovered.to_response()),
         /// The amount that the borrower of a written-off loan still owes.
-        recoverable: Option<MinorUnits> [skip_serializing_if = "Option::is_none"] = None,
+        recoverable: Option<MinorUnits> [skip_serializing_if = "Option::is_none"],
         /// The reference of a floating rate, in percent a year.
         reference_rate: Option<String> as decimal [skip_serializing_if = "Option::is_none"] = None,
         /// The margin over the reference rate, in percentage points. It may be negative.
@@ -151,7 +151,6 @@ impl LoanResponse {
                 rate: None,
                 rate_per: None,
                 given_up_on: loan.written_off_on.map(|day| day.to_string()),
-                recoverable: loan.summary.lost_principal.map(|_| MinorUnits(loan.summary.owed.get())),
                 unearned_fee: loan.pricing.unearned_fee.to_response(),
                 sale_price: loan.pricing.sale_price.to_response(),
                 sale_gain: loan.pricing.sale_gain.to_response(),
@@ -167,8 +166,6 @@ impl LoanResponse {
             if let EventKind::Migrate { balances, .. } = &event.kind { Some(balances) } else { None }
         });
         Some(Self {
-            rate_since: loans.current_rate_start_date(id, accounts).map(|day| day.to_string()),
-            recoverable: loans.recoverable_amount(id, accounts).to_response(),
             reference_rate: pricing.reference.map(|rate| rate.to_string()),
             margin: pricing.margin.map(|margin| margin.to_string()),
             unearned_fee: pricing.unearned_fee.to_response(),

@@ -21,10 +21,12 @@ use fen_book::loan::control::{Role, control_account};
 use fen_book::loan::money::Money;
 use fen_book::loan::order::LoanAction;
 use fen_book::loan::share::share_of;
+use fen_book::microfinance::TAKINGS_REFUND_CODE;
 use fen_book::reversal::reversed_payment_id;
 use fen_book::{AccountId, CreateTransferStatus, ProductNumber, Transfer};
 use fen_connection::Connection;
-use fen_ledger::{TransferSearch, loan_posting};
+use fen_ledger::TransferSearch;
+use fen_ledger::loan_postings::loan_statement_entry;
 use fen_messages::message;
 use fen_terms::{Day, Percent};
 use std::collections::BTreeMap;
@@ -65,8 +67,9 @@ pub struct FunderStatement {
 
 /// Adds a transfer of a funder's account to the claim or to the debt.
 fn add_posting([claim, debt]: &mut ClaimAndDebt, account: AccountId, transfer: &Transfer) {
-    let raises = if loan_posting(transfer).is_some() {
-        transfer.code.get() != EVENT_CODE + LoanAction::Reverse { event_id: 0 }.number()
+    let raises = if loan_statement_entry(transfer).is_some() {
+        let reversals = [EVENT_CODE + LoanAction::Reverse { event_id: 0 }.number(), TAKINGS_REFUND_CODE];
+        !reversals.contains(&transfer.code.get())
     } else {
         reversed_payment_id(transfer).is_some()
     };
@@ -136,7 +139,7 @@ impl FunderStatement {
         let opening = claim_and_debt(books, account, month.0.plus_days(-1).unwrap_or(Day::MIN))?;
         let mut lines = BTreeMap::from([(FunderLine::Opening, opening), (FunderLine::Closing, opening)]);
         for_each_effective_posting(books, account, month, &mut |transfer| {
-            let line = match loan_posting(transfer) {
+            let line = match loan_statement_entry(transfer) {
                 Some(_) => FunderLine::Loan(transfer.user_data_128),
                 None if transfer.user_data_64 == SERVICING_FEE_MARKER => FunderLine::ServicingFee,
                 None => FunderLine::Payments,

@@ -13,6 +13,8 @@
 //! and transfers, and reservations stay open there until they are posted or voided.
 
 mod commands;
+mod comparison;
+mod first_pass;
 mod limits;
 mod replay;
 mod rows;

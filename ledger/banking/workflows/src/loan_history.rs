@@ -3,8 +3,9 @@
 use crate::formatting::is_first_posting_of_loan_event;
 use crate::loan::LoanResponse;
 use fen_book::clearing::{Step, step_id};
+use fen_book::microfinance::TAKINGS_REPAYMENT_CODE;
 use fen_book::operations::WriteOperation;
-use fen_book::{LoanNumber, Transfer};
+use fen_book::{LoanNumber, Transfer, TransferFlags};
 use fen_connection::{Connection, ConnectionError, report_query};
 use fen_json::loan_queries::LoanEventResponse;
 use fen_ledger::Direction;
@@ -66,7 +67,10 @@ pub fn group_postings_into_events(postings: Vec<Transfer>) -> Vec<PostedLoanEven
             // With an account on another shard, each further leg's id derives from that of the leg before it.
             let is_next_leg =
                 event.postings.last().is_some_and(|last| step_id(last.id, Step::LoanLeg) == posting.id);
-            let is_first = is_first_posting_of_loan_event(&posting) && !is_next_leg;
+            let follows_chain =
+                event.postings.last().is_some_and(|last| !last.flags.contains(TransferFlags::LINKED));
+            let is_first = is_first_posting_of_loan_event(&posting) && !is_next_leg
+                || follows_chain && posting.code.get() == TAKINGS_REPAYMENT_CODE;
             !is_first && event.name == name && event.value_date == day
         };
         match events.last_mut().filter(|event| is_same(event)) {
@@ -86,7 +90,8 @@ pub fn group_postings_into_events(postings: Vec<Transfer>) -> Vec<PostedLoanEven
 impl PostedLoanEvent {
     /// Returns whether a user requested the event, and it is not itself a reversal.
     pub fn is_reversible(&self) -> bool {
-        self.postings.first().is_some_and(is_first_posting_of_loan_event) && self.name != "reversed"
+        let is_event = |first| self.operation.is_some() || is_first_posting_of_loan_event(first);
+        self.postings.first().is_some_and(is_event) && self.name != "reversed"
     }
 
     /// Returns the change in the bank's outstanding principal.
@@ -123,13 +128,14 @@ pub fn daily_outstanding_principal(loan: &LoanResponse, events: &[PostedLoanEven
     });
     let mut points: Vec<(String, i128)> = past.collect();
     let today = loan.balances.principal.0;
-    let is_co_funded =
-        events.iter().filter(|event| event.name == "disbursed").flat_map(|event| &event.postings).any(
-            |posting| {
-                fen_ledger::control_role(posting.credit_account_id).is_none()
-                    && fen_ledger::control_role(posting.debit_account_id) != Some("principal")
-            },
-        );
+    let is_co_funded = events
+        .iter()
+        .filter(|event| event.name.ends_with("disbursed"))
+        .flat_map(|event| &event.postings)
+        .any(|posting| {
+            fen_ledger::control_role(posting.credit_account_id).is_none()
+                && fen_ledger::control_role(posting.debit_account_id) != Some("principal")
+        });
     if is_co_funded || points.last().is_none_or(|(_, last)| *last != today) {
         points.clear();
     }

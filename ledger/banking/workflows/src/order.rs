@@ -5,11 +5,12 @@ use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementO
 use fen_book::home::{Home, home, id_at_home};
 use fen_book::loan::order::{LoanAction, LoanOperation};
 use fen_book::{
-    Account, AccountId, AccountOpening, Amount, LimitChange, LoanNumber, TimestampedStatus, Transfer,
+    Account, AccountId, AccountOpening, Amount, LimitChange, LoanNumber, Reply, TimestampedStatus, Transfer,
 };
 use fen_connection::{Connection, ConnectionError};
 use fen_json::FieldError;
 use fen_json::payments::PaymentResult;
+use fen_ledger::Body;
 use fen_ledger::payment::PaymentOutcome;
 use fen_terms::Day;
 use serde_json::{Value, json};
@@ -86,6 +87,20 @@ pub fn post_transfers(
     transfers: &[Transfer],
 ) -> Result<CommandOutcome, CommandError> {
     first_outcome(&books.submit_transfers(transfers)?)
+}
+
+/// Posts a transfer unless its preview is rejected, because a real rejection could use up an id that is still needed.
+pub(crate) fn post_unless_rejected(
+    books: &dyn Connection,
+    transfer: Transfer,
+) -> Result<CommandOutcome, ConnectionError> {
+    if let Reply::Transfers(outcomes) = books.preview(Body::Transfers(vec![transfer]))?.reply
+        && let Some(rejection) =
+            outcomes.iter().map(CommandOutcome::from).find(|outcome| !outcome.is_success())
+    {
+        return Ok(rejection);
+    }
+    Ok(CommandOutcome::from(&books.submit_transfers(&[transfer])?[0]))
 }
 
 /// Opens an account, with an overdraft limit in minor units if one is specified.

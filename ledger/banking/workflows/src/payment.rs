@@ -5,7 +5,9 @@
 
 use crate::agreement::latest_deposit;
 use crate::customer::{UnsettledObligation, customer_number, first_unsettled_obligation};
-use crate::order::{CommandError, CommandOutcome, execute_agreement_command, post_transfers};
+use crate::order::{
+    CommandError, CommandOutcome, execute_agreement_command, post_transfers, post_unless_rejected,
+};
 use fen_accounting::{AccountingError, exchange};
 use fen_book::agreement::command::{AgreementAction, AgreementOperation};
 use fen_book::deposit::{ACCRUED_CODE, INTEREST_CODE, PENALTY_CODE, TAX_CODE};
@@ -13,14 +15,15 @@ use fen_book::loan::order::{LoanAction, LoanOperation};
 use fen_book::receivables::order::{ReceivableAction, ReceivableAssignment, ReceivableOperation};
 use fen_book::receivables::{CLAIM_DUE_PAYMENT_CODE, DISCOUNT_CODE, RECOURSE_CODE, SALE_CODE};
 use fen_book::restriction::BACKDATED_ENTRY_CODE;
-use fen_book::reversal::{REVERSAL_ATTEMPTS_MAX, reversal_id_after_rejections, reversed_payment_id};
+use fen_book::reversal::{
+    REVERSAL_ATTEMPTS_MAX, reversal_id, reversal_id_after_rejections, reversed_payment_id,
+};
 use fen_book::{
     Account, AccountFlags, AccountId, Amount, BusinessDate, Code, LedgerCode, TimeoutSeconds, Transfer,
     TransferFlags, TransferId,
 };
 use fen_connection::{Connection, ConnectionError, report_query};
 use fen_ledger::{LoanNumber, Period, TransferSearch};
-use fen_payments::ids::resolution_id;
 use fen_payments::ids::{FileIds, derive_reversal_id};
 use fen_payments::suspense::suspense_account;
 
@@ -192,7 +195,9 @@ fn try_reverse_payment(
         return Err(ConnectionError::invalid_request(reason).into());
     }
     let is_receipt = payment.credit_account_id == suspense_account(payment.ledger.get()).id;
-    if is_receipt && books.transfer(resolution_id(payment))?.is_some() {
+    if is_receipt
+        && books.transfer(reversal_id(payment.id))?.is_some_and(|other| reversed_payment_id(&other).is_none())
+    {
         return Err(ConnectionError::invalid_request(
             "this receipt was already assigned or returned: reverse its repayment, which puts the money back on the \
              list of `fen suspense`, and return it from there",
@@ -241,7 +246,10 @@ fn try_reverse_payment(
         code,
         ..Transfer::default()
     };
-    Ok((id.get(), post_transfers(books, &[reversal])?))
+    // A receipt's assignment needs the same id.
+    let outcome =
+        if is_receipt { post_unless_rejected(books, reversal)? } else { post_transfers(books, &[reversal])? };
+    Ok((id.get(), outcome))
 }
 
 /// Returns the reason why a transfer cannot be reversed: it moved no money, or the ledger generated it. A

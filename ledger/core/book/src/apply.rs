@@ -108,11 +108,7 @@ impl Book {
     /// [`Command::timestamp_count`] for transfers once the book has a takings loan, so a log owner must reserve
     /// this number.
     pub fn timestamp_count(&self, command: &Command<'_>) -> usize {
-        if self.microfinance.has_takings_loans() {
-            command.timestamp_count_with_takings()
-        } else {
-            command.timestamp_count()
-        }
+        command.timestamp_count_with(self.timestamps_per_transfer())
     }
 
     /// Starts a command that uses this many timestamps, ending at `last`. Returns the time before its first event.

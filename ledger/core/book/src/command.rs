@@ -11,7 +11,6 @@ use crate::behaviour::Behaviour;
 use crate::error::DecodeError;
 use crate::history::callers::CALLER_NAME_BYTES_MAX;
 use crate::loan::command::{LOAN_OPERATIONS_MAX, LoanCommand, LoanReply};
-use crate::outcome::TIMESTAMPS_PER_TRANSFER_WITH_TAKINGS;
 use crate::payment::ChainEnd;
 use crate::payment_files::{BatchOperation, BatchReply};
 use crate::quantity::{AccountId, Amount, Timestamp, TransferId};
@@ -341,14 +340,14 @@ pub struct OpenPending {
 }
 
 impl Command<'_> {
-    /// Returns the number of timestamps that the command uses in a book with takings loans.
-    pub fn timestamp_count_with_takings(&self) -> usize {
+    /// Returns the number of timestamps that the command uses in a book that gives each transfer this many.
+    pub fn timestamp_count_with(&self, per_transfer: u64) -> usize {
         let has_transfers = matches!(
             self,
             Self::CreateTransfers(_) | Self::CreateTransfersWithBalances(_) | Self::EndChains(_)
         );
         self.timestamp_count().saturating_mul(if has_transfers {
-            TIMESTAMPS_PER_TRANSFER_WITH_TAKINGS
+            usize::try_from(per_transfer).unwrap_or(usize::MAX)
         } else {
             1
         })

@@ -50,6 +50,9 @@ pub struct ChainOutcome {
     pub members: u32,
 }
 
-/// The number of timestamps per transfer in a book that has takings loans: three for a refund before the
-/// transfer, its own, and four for a repayment after it.
-pub const TIMESTAMPS_PER_TRANSFER_WITH_TAKINGS: usize = 8;
+/// The number of timestamps per transfer in a book that has takings loans. The later half is for a repayment, and the
+/// others are for a refund and for the transfer itself.
+pub const TIMESTAMPS_PER_TRANSFER_WITH_TAKINGS: u64 = 32;
+
+/// The same number before behaviour version 7.
+pub(crate) const TIMESTAMPS_PER_TRANSFER_WITHOUT_FUNDERS: u64 = 8;

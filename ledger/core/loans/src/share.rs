@@ -25,8 +25,8 @@ pub fn split_among_funders(total: Money, funders: &[Funder]) -> Vec<Money> {
 }
 
 /// Returns the funders' combined share of a total.
-fn funders_share(total: Money, funders: &[Funder]) -> Money {
-    split_among_funders(total, funders).into_iter().sum()
+pub fn funders_share(total: Money, funders: &[Funder]) -> Money {
+    funders.iter().map(|funder| share_of(total, funder.share)).sum()
 }
 
 /// Returns the bank's share of a total. A negative total is split by magnitude and keeps its sign.
@@ -131,23 +131,46 @@ pub(crate) fn share_with_funders(
         // Compensation for fees and penalties belongs to the bank.
         compensation.amount_for_loss(principal_written_off + interest_written_off - recovered)
     });
-    let stake = position[Role::Principal];
     let forgiven = state.forgiven_debt.principal_expensed;
-    let [stakes, losses, waivers, interest, recoveries, compensations] =
-        [stake, principal_written_off, forgiven, interest_collected, recovered, compensated]
-            .map(|total| split_among_funders(total.clamp_to_non_negative(), funders));
-    let part = |parts: &[Money], index: usize| parts.get(index).copied().unwrap_or_default();
-    for index in 0..funders.len() {
-        let Some(role) = Role::funder(index) else { continue };
-        let funder_part = |parts: &[Money]| part(parts, index);
-        position[role] = funder_part(&stakes) + funder_part(&losses) + funder_part(&waivers)
-            - funder_part(&interest)
-            - funder_part(&recoveries)
-            - funder_part(&compensations);
-        position[Role::Principal] -= funder_part(&stakes);
-        position[Role::WrittenOff] -= funder_part(&losses) - funder_part(&compensations);
-        position[Role::Waived] -= funder_part(&waivers);
-        position[Role::Recovery] += funder_part(&recoveries);
+    let amounts = SharedAmounts {
+        lost: principal_written_off,
+        forgiven,
+        interest: interest_collected,
+        recovered,
+        compensated,
+    };
+    amounts.assign_to_funders(position, funders);
+}
+
+/// What a loan of any kind has lost and collected, besides the principal in its position.
+pub struct SharedAmounts {
+    /// The principal that was written off.
+    pub lost: Money,
+    /// The principal that was waived.
+    pub forgiven: Money,
+    /// The interest that was collected. The caller removes the funders' share of it from the income.
+    pub interest: Money,
+    /// What was recovered after a write-off.
+    pub recovered: Money,
+    /// The compensation for the loss.
+    pub compensated: Money,
+}
+
+impl SharedAmounts {
+    /// Moves each funder's share of the principal and of these amounts to its own account.
+    pub fn assign_to_funders(&self, position: &mut Position, funders: &[Funder]) {
+        let Self { lost, forgiven, interest, recovered, compensated } = *self;
+        let totals = [position[Role::Principal], lost, forgiven, interest, recovered, compensated];
+        for (index, funder) in funders.iter().enumerate() {
+            let Some(role) = Role::funder(index) else { continue };
+            let [stake, loss, waiver, interest, recovery, compensation] =
+                totals.map(|total| share_of(total.clamp_to_non_negative(), funder.share));
+            position[role] = stake + loss + waiver - interest - recovery - compensation;
+            position[Role::Principal] -= stake;
+            position[Role::WrittenOff] -= loss - compensation;
+            position[Role::Waived] -= waiver;
+            position[Role::Recovery] += recovery;
+        }
     }
 }
 

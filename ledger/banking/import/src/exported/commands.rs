@@ -34,6 +34,8 @@ pub(super) struct ExportedCommand {
     pub(super) replay_after_timestamp: u64,
     /// The clock value at which the command is replayed.
     pub(super) clock_timestamp: u64,
+    /// For the reversal of an event that the ledger made: the number of the loan's events between the two.
+    pub(super) events_between: Option<usize>,
 }
 
 /// A line of the file.
@@ -124,6 +126,7 @@ impl LoanExportReader {
             command,
             replay_after_timestamp,
             clock_timestamp,
+            events_between: value["events_between"].as_u64().and_then(|count| count.try_into().ok()),
         })))
     }
 }

@@ -10,6 +10,8 @@
 use super::commands::{
     ControlAccounts, ExportedCommand, LOAN_EVENT_EXTRA_TIMESTAMPS, LoanExportLine, LoanExportReader,
 };
+use super::comparison::{compare_balances, compare_loans};
+use super::first_pass::{unresolved_expiring_reservations, voids_of_rejected_attempts};
 use super::limits::{LimitChangeCounts, check_final_limits_suffice, is_on_every_shard};
 use super::rows::{ExportedAccount, ExportedRows, ExportedTransfer, reservation_with_timeout};
 use super::{ExportKind, ImportSummary, ReplayClock};
@@ -17,33 +19,26 @@ use crate::error::{ImportError, UsageError};
 use crate::posting::exists_in_same_ledger;
 use crate::target::ImportTarget;
 use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOperation};
-use fen_book::clearing::NO_TRANSFER;
 use fen_book::loan::command::{LoanCommand, LoanReply};
-use fen_book::loan::order::LoanAction;
+use fen_book::loan::order::{LoanAction, LoanOperation};
 use fen_book::loan::status::LoanStatus;
-use fen_book::microfinance::MicrofinanceAction;
+use fen_book::microfinance::{MicrofinanceAction, TIMESTAMPS_PER_TRANSFER_WITH_TAKINGS};
 use fen_book::non_money::NonMoneyCommand;
 use fen_book::receivables;
-use fen_book::reversal::{earlier_attempt_ids, reversed_payment_id};
 use fen_book::{
     Account, AccountFlags, AccountId, AccountOpening, Amount, BusinessDate, CreateAccountStatus,
-    CreateTransferStatus, EVENTS_MAX, LimitChange, LoanNumber, SetLimitStatus, Timestamp, Transfer,
-    TransferFlags, TransferId,
+    CreateTransferStatus, EVENTS_MAX, LimitChange, SetLimitStatus, Timestamp, Transfer, TransferFlags,
 };
 use fen_connection::report_query;
 use fen_ledger::lookup::customer_of;
 use fen_ledger::search::SEARCH_LIMIT_MAX;
 use fen_ledger::{AccountSearch, Period};
 use fen_terms::{Percent, Rate};
-use serde_json::{Value, json};
-use std::collections::{BTreeMap, HashMap, VecDeque};
+use std::collections::{HashSet, VecDeque};
 use std::path::{Path, PathBuf};
 
 /// The number of accounts per request that opens them with limits.
 const OPENINGS_MAX: usize = EVENTS_MAX / 2;
-
-/// The number of loans compared per lookup.
-const LOANS_PER_LOOKUP_MAX: usize = 500;
 
 /// The state of a replay in progress.
 pub(super) struct Replay<'a> {
@@ -57,6 +52,8 @@ pub(super) struct Replay<'a> {
     present_limit_changes: LimitChangeCounts,
     /// The timestamps of reservations that were still open and can expire.
     expiring_reservations: VecDeque<u64>,
+    /// The accounts whose transfers can repay a takings loan or refund a repayment, which imported ones never do.
+    takings_accounts: HashSet<AccountId>,
     /// The latest timestamp assigned to a transfer.
     last_timestamp: u64,
     summary: ImportSummary,
@@ -96,6 +93,7 @@ impl<'a> Replay<'a> {
             has_loan_commands: false,
             present_limit_changes,
             expiring_reservations,
+            takings_accounts: HashSet::new(),
             last_timestamp: 0,
             summary,
         }
@@ -126,10 +124,10 @@ impl<'a> Replay<'a> {
         }
         self.replay_all(accounts, transfers, loans)?;
         if let (Some(accounts), Some(_)) = (accounts, transfers) {
-            self.compare_balances(accounts)?;
+            compare_balances(self.target, accounts, &mut self.summary)?;
         }
         if let Some(loans) = loans {
-            self.compare_loans(loans)?;
+            compare_loans(self.target, loans, &mut self.summary)?;
         }
         Ok(self.summary)
     }
@@ -310,20 +308,41 @@ impl<'a> Replay<'a> {
         }
     }
 
-    /// Books a batch of transfers. Automatic postings end slightly later than originally, so the transfers
-    /// right after them get new timestamps, still in the original order.
-    fn book_batch(&mut self, batch: &[ExportedTransfer]) -> Result<(), ImportError> {
+    /// Books a batch of transfers. Those of takings accounts run under the ledger's own rules, each at its original time.
+    fn book_batch(&mut self, mut batch: &[ExportedTransfer]) -> Result<(), ImportError> {
+        let takings = |replay: &Self, ExportedTransfer { transfer, .. }: &ExportedTransfer| {
+            [transfer.debit_account_id, transfer.credit_account_id]
+                .iter()
+                .any(|id| replay.takings_accounts.contains(id))
+        };
+        while let Some(index) = batch.iter().position(|booked| takings(self, booked)) {
+            self.import_in_order(&batch[..index])?;
+            self.submit_transfers(&batch[index..=index], true, TIMESTAMPS_PER_TRANSFER_WITH_TAKINGS / 2)?;
+            batch = &batch[index + 1..];
+        }
+        self.import_in_order(batch)
+    }
+
+    /// Imports transfers. Automatic postings end slightly later than originally, so the transfers right after them get
+    /// new timestamps, still in the original order.
+    fn import_in_order(&mut self, batch: &[ExportedTransfer]) -> Result<(), ImportError> {
         let with_floor = batch.iter().zip(self.last_timestamp..);
         let late = with_floor
             .take_while(|(booked, last_timestamp)| booked.transfer.timestamp.get() <= *last_timestamp)
             .count();
         let (late, others) = batch.split_at(late);
-        self.submit_transfers(late, true)?;
-        self.submit_transfers(others, false)
+        self.submit_transfers(late, true, 0)?;
+        self.submit_transfers(others, false, 0)
     }
 
-    /// Submits transfers with their original timestamps or, if `is_late`, with new ones.
-    fn submit_transfers(&mut self, batch: &[ExportedTransfer], is_late: bool) -> Result<(), ImportError> {
+    /// Submits transfers with their original timestamps or, if `is_late`, with new ones. The last one may post more in
+    /// the `spare` timestamps after its own.
+    fn submit_transfers(
+        &mut self,
+        batch: &[ExportedTransfer],
+        is_late: bool,
+        spare: u64,
+    ) -> Result<(), ImportError> {
         let Some(last_timestamp) = batch.last() else { return Ok(()) };
         let to_event = |booked: &ExportedTransfer, is_late: bool| {
             let flags = booked.transfer.flags.without(TransferFlags::IMPORTED);
@@ -334,7 +353,7 @@ impl<'a> Replay<'a> {
             }
         };
         let events: Vec<Transfer> = batch.iter().map(|booked| to_event(booked, is_late)).collect();
-        self.set_clock(last_timestamp.transfer.timestamp.get() + 1);
+        self.set_clock(last_timestamp.transfer.timestamp.get() + spare.max(1));
         for (booked, outcome) in batch.iter().zip(self.target.submit_transfers(&events)?) {
             let (mut timestamp, mut status) = (outcome.timestamp, outcome.status);
             if matches!(
@@ -348,7 +367,7 @@ impl<'a> Replay<'a> {
                     other.first().map_or((timestamp, status), |other| (other.timestamp, other.status));
             }
             if status == CreateTransferStatus::Created {
-                self.last_timestamp = self.last_timestamp.max(timestamp.get());
+                self.last_timestamp = self.last_timestamp.max(timestamp.get() + spare);
             }
             self.count_transfer_status(booked, status);
         }
@@ -381,7 +400,10 @@ impl<'a> Replay<'a> {
     }
 
     fn execute(&mut self, command: ExportedCommand) -> Result<(), ImportError> {
-        let ExportedCommand { line, command: applied, clock_timestamp, .. } = command;
+        let ExportedCommand { line, command: mut applied, clock_timestamp, events_between, .. } = command;
+        if let Some(count) = events_between {
+            self.redirect_reversal(&mut applied, count)?;
+        }
         self.set_clock(clock_timestamp);
         match applied {
             NonMoneyCommand::Limit(change) => self.change_limit(line, change),
@@ -402,14 +424,8 @@ impl<'a> Replay<'a> {
                 self.count_command_statuses(line, &statuses);
                 Ok(())
             }
-            // Imported sales have no spare timestamps for repayments, so the result would differ silently.
-            NonMoneyCommand::Agreements(command)
-                if AgreementCommand::has_microfinance(&command.encode()) && !is_override(&command) =>
-            {
-                self.summary.record_rejection(line, "takings_loans_and_security_are_not_imported");
-                Ok(())
-            }
             NonMoneyCommand::Agreements(command) => {
+                self.takings_accounts.extend(takings_borrowers(&command));
                 let statuses = self.target.submit_agreement_command(&command)?;
                 self.count_command_statuses(line, &statuses);
                 Ok(())
@@ -417,6 +433,24 @@ impl<'a> Replay<'a> {
             // Caller records stay with the original ledger.
             NonMoneyCommand::File(_) | NonMoneyCommand::Caller(_) | NonMoneyCommand::Grants(_) => Ok(()),
         }
+    }
+
+    /// Makes a reversal name the replayed event, which the ledger has given another id.
+    fn redirect_reversal(
+        &self,
+        command: &mut NonMoneyCommand,
+        events_between: usize,
+    ) -> Result<(), ImportError> {
+        if let NonMoneyCommand::Loans(LoanCommand::Orders(events)) = command
+            && let [LoanOperation { id, loan_id, act: LoanAction::Reverse { event_id }, .. }] =
+                &mut events[..]
+            && let Some(Some(loan)) = self.target.run_report(report_query::LoanEvents(vec![*loan_id]))?.pop()
+        {
+            let earlier: Vec<u128> =
+                loan.events.iter().map(|event| event.id.0).take_while(|other| other != id).collect();
+            *event_id = earlier.into_iter().nth_back(events_between).unwrap_or(*event_id);
+        }
+        Ok(())
     }
 
     /// Executes an exported loan command. An export has only accepted events, so a loan that now lacks a rate was
@@ -500,90 +534,15 @@ impl<'a> Replay<'a> {
             }
         }
     }
-
-    /// Compares the accounts' balances with the export.
-    fn compare_balances(&mut self, path: &Path) -> Result<(), ImportError> {
-        let mut rows = ExportedRows::open(path)?;
-        loop {
-            let mut batch = Vec::new();
-            while batch.len() < EVENTS_MAX
-                && let Some(record) = rows.next()?
-            {
-                batch.push(rows.parse_account(&record)?);
-            }
-            if batch.is_empty() {
-                return Ok(());
-            }
-            self.compare_accounts(&batch)?;
-        }
-    }
-
-    fn compare_accounts(&mut self, batch: &[ExportedAccount]) -> Result<(), ImportError> {
-        let ids: Vec<AccountId> = batch.iter().map(|opened| opened.account.id).collect();
-        for (opened, account) in batch.iter().zip(self.target.accounts(ids.clone())?) {
-            let Some(account) = account else { continue };
-            let actual = [
-                ("debits_posted", account.debits_posted),
-                ("credits_posted", account.credits_posted),
-                ("debits_pending", account.debits_pending),
-                ("credits_pending", account.credits_pending),
-            ];
-            for ((name, actual), exported) in actual.into_iter().zip(opened.balances) {
-                if actual.get() != exported {
-                    let message =
-                        format!("{name} of account {} is {actual}, but {exported} in the export", account.id);
-                    self.summary.record_rejection(opened.line, &message);
-                }
-            }
-        }
-        Ok(())
-    }
-
-    /// Compares each loan, including its schedule and arrears, with the export.
-    fn compare_loans(&mut self, path: &Path) -> Result<(), ImportError> {
-        let mut lines = LoanExportReader::open(path)?;
-        let mut batch: Vec<(u64, Value)> = Vec::new();
-        loop {
-            let next = lines.next()?;
-            let is_end = next.is_none();
-            if let Some(LoanExportLine::Loan(line, loan)) = next {
-                batch.push((line, loan));
-            }
-            if batch.len() == LOANS_PER_LOOKUP_MAX || (is_end && !batch.is_empty()) {
-                // No loan has the id 0, so an invalid id is reported as a mismatch.
-                let id = |loan: &Value| loan["id"].as_str().and_then(|id| fen_json::parse_id(id).ok());
-                let ids = batch.iter().map(|(_, loan)| LoanNumber(id(loan).unwrap_or(0))).collect();
-                let mut found = self.target.run_report(report_query::Loans(ids))?.into_iter();
-                for (line, loan) in batch.drain(..) {
-                    if let Some(mismatch) = first_field_difference(&loan, &json!(found.next().flatten())) {
-                        self.summary.record_rejection(line, &format!("loan {}: {mismatch}", loan["id"]));
-                    }
-                }
-            }
-            if is_end {
-                return Ok(());
-            }
-        }
-    }
 }
 
-/// Returns whether a command only overrides write-offs.
-fn is_override(command: &AgreementCommand) -> bool {
-    let AgreementCommand::Orders(operations) = command else { return false };
-    let mut actions = operations.iter().map(|operation| &operation.act);
-    actions.all(|act| matches!(act, AgreementAction::Microfinance(MicrofinanceAction::AllowNewLoans { .. })))
-}
-
-fn first_field_difference(exported: &Value, actual: &Value) -> Option<String> {
-    let mut fields = exported.as_object()?.iter();
-    let (name, expected) = fields.find(|(name, value)| actual[name.as_str()] != **value)?;
-    let imported = &actual[name.as_str()];
-    let is_short = expected.to_string().len() + imported.to_string().len() < 200;
-    Some(if is_short {
-        format!("{name} is {imported}, but {expected} in the export")
-    } else {
-        format!("mismatch in {name}")
-    })
+/// Returns the accounts to which a command disburses takings loans.
+fn takings_borrowers(command: &AgreementCommand) -> impl Iterator<Item = AccountId> {
+    let operations = if let AgreementCommand::Orders(operations) = command { &operations[..] } else { &[] };
+    let disburses = |operation: &&AgreementOperation| {
+        matches!(operation.act, AgreementAction::Microfinance(MicrofinanceAction::Disburse { .. }))
+    };
+    operations.iter().filter(disburses).map(|operation| operation.account_id)
 }
 
 fn next_command(lines: &mut Option<LoanExportReader>) -> Result<Option<ExportedCommand>, ImportError> {
@@ -595,57 +554,4 @@ fn next_command(lines: &mut Option<LoanExportReader>) -> Result<Option<ExportedC
             None => return Ok(None),
         }
     }
-}
-
-/// Returns a void of a nonexistent reservation for each rejected attempt that preceded an exported reversal, including
-/// the payment of a reversed sale. An export omits rejected ids. Unless they are used up again, the ledger rejects the
-/// reversal as out of sequence, or accepts an earlier attempt as a second reversal.
-fn voids_of_rejected_attempts(path: &Path) -> Result<Vec<Transfer>, ImportError> {
-    let mut voids: BTreeMap<TransferId, Transfer> = BTreeMap::new();
-    let mut rows = ExportedRows::open(path)?;
-    while let Some(record) = rows.next()? {
-        let transfer = rows.parse_transfer(&record)?.transfer;
-        if reversed_payment_id(&transfer).is_none() {
-            continue;
-        }
-        for id in earlier_attempt_ids(&transfer) {
-            // The accounts route the void to the reversal's shard.
-            let void = Transfer {
-                id,
-                debit_account_id: transfer.debit_account_id,
-                credit_account_id: transfer.credit_account_id,
-                pending_id: NO_TRANSFER,
-                flags: TransferFlags::VOID_PENDING_TRANSFER,
-                ..Transfer::default()
-            };
-            voids.insert(id, void);
-        }
-    }
-    // An earlier attempt may have a record: a voided reservation, or any transfer before behaviour version 6.
-    let mut rows = ExportedRows::open(path)?;
-    while !voids.is_empty()
-        && let Some(record) = rows.next()?
-    {
-        voids.remove(&rows.parse_transfer(&record)?.transfer.id);
-    }
-    Ok(voids.into_values().collect())
-}
-
-/// Returns the timestamps of reservations that have a timeout and were never ended. Only those open at the
-/// same time are held in memory.
-fn unresolved_expiring_reservations(path: &Path) -> Result<VecDeque<u64>, ImportError> {
-    let mut rows = ExportedRows::open(path)?;
-    let mut open: HashMap<TransferId, u64> = HashMap::new();
-    while let Some(record) = rows.next()? {
-        let ExportedTransfer { transfer, timeout, .. } = rows.parse_transfer(&record)?;
-        if timeout > 0 {
-            open.insert(transfer.id, transfer.timestamp.get());
-        }
-        if !transfer.pending_id.is_zero() {
-            open.remove(&transfer.pending_id);
-        }
-    }
-    let mut timestamps: Vec<u64> = open.into_values().collect();
-    timestamps.sort_unstable();
-    Ok(timestamps.into())
 }

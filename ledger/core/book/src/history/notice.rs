@@ -5,8 +5,10 @@
 use crate::history::non_money::{LoanNotice, LoanNoticeKind, NonMoneyRecord};
 use crate::loan::order::{LoanAction, LoanOperation};
 use crate::loan::register::LoanSlot;
-use crate::quantity::{BusinessDate, Code, Timestamp};
-use crate::{Book, LoanNumber};
+use crate::microfinance::register::TakingsLoanKey;
+use crate::microfinance::takings::TakingsLoan;
+use crate::quantity::{AccountSlot, BusinessDate, Code, Timestamp};
+use crate::{Book, LoanNumber, ProductNumber};
 use fen_loans::money::Money;
 use fen_terms::Day;
 
@@ -80,6 +82,36 @@ impl Book {
         state.written_off_on.is_none() && state.sold.is_none() && !state.outstanding().total().is_positive()
     }
 
+    /// Records what a change has done to the standing of a takings loan, given its [`TakingsLoan::open_arrears`] before.
+    #[inline]
+    pub(crate) fn record_takings_notices(
+        &mut self,
+        key: TakingsLoanKey,
+        before: Option<(Day, Money)>,
+        timestamp: Timestamp,
+    ) {
+        let loan: &TakingsLoan = self.microfinance.loan(key);
+        let (ids, has_left) =
+            ((loan.id, loan.product_id, key.0), loan.is_derecognised() || loan.amendments.is_cancelled);
+        match loan.open_arrears() {
+            Some((day, overdue)) if overdue.is_positive() => {
+                let closed = day.plus_days(-1).filter(|_| before.is_some_and(|(earlier, _)| earlier < day));
+                if closed.is_some_and(|closed| {
+                    loan.next_due_date_and_amount(closed).is_some_and(|(on, _)| on == closed)
+                }) {
+                    self.record_notice(ids, LoanNoticeKind::CollectionFailed, overdue, timestamp);
+                }
+                if before.is_none_or(|(_, earlier)| earlier.is_zero()) {
+                    self.record_notice(ids, LoanNoticeKind::Overdue, overdue, timestamp);
+                }
+            }
+            None if before.is_some() && !has_left => {
+                self.record_notice(ids, LoanNoticeKind::Settled, Money::ZERO, timestamp)
+            }
+            Some(_) | None => {}
+        }
+    }
+
     fn record_loan_notice(
         &mut self,
         slot: LoanSlot,
@@ -88,12 +120,27 @@ impl Book {
         timestamp: Timestamp,
     ) {
         let register = &self.loans.register;
-        let account = self.accounts.get_copy(register.account_slot(slot));
+        let loan =
+            (register.record(slot).id, register.agreement(slot).product_id, register.account_slot(slot));
+        self.record_notice(loan, kind, amount, timestamp);
+    }
+
+    fn record_notice(
+        &mut self,
+        (loan, product_id, borrower): (LoanNumber, ProductNumber, AccountSlot),
+        kind: LoanNoticeKind,
+        amount: Money,
+        timestamp: Timestamp,
+    ) {
+        if !self.behaviour().records_loan_notices() {
+            return;
+        }
+        let account = self.accounts.get_copy(borrower);
         let record = NonMoneyRecord {
             code: Code::new(kind.number()),
             ledger: account.ledger,
-            about: register.record(slot).id.get(),
-            product_id: register.agreement(slot).product_id,
+            about: loan.get(),
+            product_id,
             day: BusinessDate::from(self.loans.today()),
             stamp: timestamp,
             body: LoanNotice { kind, account_id: account.id, amount: amount.to_amount() }.encode(),

@@ -395,6 +395,16 @@ pub struct Reschedule {
 }
 
 impl LoanAction {
+    /// Returns the event that books money for a loan: a repayment, or a recovery after a write-off.
+    pub(crate) fn collection(account_id: AccountId, amount: Money, is_written_off: bool) -> Self {
+        let amount = amount.to_amount();
+        if is_written_off {
+            Self::Recover { account_id, amount }
+        } else {
+            Self::Repay { account_id, amount, in_advance: None }
+        }
+    }
+
     #[inline]
     fn facts(&self) -> Facts {
         use DebtChange::{Derecognised, Lowered, Raised};

@@ -21,7 +21,7 @@ use fen_terms::{AnnualCost, Day, Rate};
 pub enum LoanState {
     /// A credit line that has not been drawn on yet.
     Approved,
-    /// A credit line whose opening was reversed.
+    /// A credit line whose opening was reversed, or a takings loan whose disbursement was.
     Cancelled,
     /// The loan was sold.
     Sold,
@@ -102,11 +102,15 @@ pub struct LoanView {
     pub owed_today: Parts,
     /// The current rate.
     pub rate: Rate,
+    /// The date from which the loan has that rate, if its rate has changed.
+    pub rate_since: Option<Day>,
     /// The contractual cash flows by date, negative for amounts that the borrower receives: see
     /// [`Self::annual_cost`].
     pub payments_agreed: Vec<(Day, Money)>,
     /// The charge-off or write-off, if any.
     pub given_up: Option<WriteOffDetails>,
+    /// The amount that the borrower of a written-off loan still owes.
+    pub recoverable: Option<Money>,
     /// For a restructured loan, the first day after its observation period, provided that it pays on time
     /// until then.
     pub watched_until: Option<Day>,
@@ -157,28 +161,6 @@ impl LoanView {
 }
 
 impl Loans {
-    /// Returns the date from which a loan has its current rate, or `None` if its rate never changed.
-    pub fn current_rate_start_date(&self, id: LoanNumber, accounts: &Accounts) -> Option<Day> {
-        let loan = &*self.loan(id, accounts)?;
-        // Most loans are never rescheduled, and need not be folded.
-        let sets_rate =
-            |kind: &EventKind| matches!(kind, EventKind::ChangeRate { .. } | EventKind::Restructure { .. });
-        loan.events.iter().find(|event| sets_rate(&event.kind))?;
-        let rates = self.lifecycle(loan).rates;
-        rates.windows(2).rev().find_map(|pair| match pair {
-            [(_, before), (on, after)] if before != after => Some(*on),
-            _ => None,
-        })
-    }
-
-    /// Returns the amount that the borrower of a written-off loan still owes, or `None` for any other loan.
-    pub fn recoverable_amount(&self, id: LoanNumber, accounts: &Accounts) -> Option<Money> {
-        let loan = &*self.loan(id, accounts)?;
-        loan.events.iter().find(|event| event.kind == EventKind::WriteOff)?;
-        let state = self.lifecycle(loan);
-        Some((state.owed_at_write_off - state.recovered).clamp_to_non_negative())
-    }
-
     /// Returns the loan with this id as of the business date, if it exists.
     pub fn view(&self, id: LoanNumber, accounts: &Accounts) -> Option<LoanView> {
         self.loan(id, accounts).map(|loan| self.view_of(&loan))
@@ -229,8 +211,18 @@ impl Loans {
             accrued: lifecycle.accrued(as_of),
             owed_today: lifecycle.ledger_amounts_owed_on(as_of),
             rate: lifecycle.rate_on(as_of),
+            rate_since: lifecycle
+                .rates
+                .array_windows()
+                .rev()
+                .find_map(|[(_, before), (on, after)]| (before != after).then_some(*on)),
             payments_agreed: contractual_cash_flows(loan, &lifecycle.rows),
             given_up: amounts_at_write_off(loan, &lifecycle),
+            recoverable: loan
+                .events
+                .iter()
+                .any(|event| event.kind == EventKind::WriteOff)
+                .then(|| (lifecycle.owed_at_write_off - lifecycle.recovered).clamp_to_non_negative()),
             watched_until: watch_period_end(&lifecycle, self.product_of(loan)).filter(|end| as_of < *end),
             standing: reported_classification(&lifecycle, self.product_of(loan), as_of),
             owner: lifecycle.sold.map(|sold| sold.owner),

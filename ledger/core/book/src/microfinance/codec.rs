@@ -49,7 +49,7 @@ layout!(ProvisionCoverPolicy { guarantee_weight, collateral, group });
 layout!(PeriodRepayments { amount, amount_days, amount_days_squared });
 layout!(RepaymentPlan { first_period, minimum, final_due_date, watched_until, days_past_due });
 layout!(LoanSale { owner, fee_earned, price_and_gain });
-layout!(Amendments { waived_principal, waived_fee, plan, sale, last });
+layout!(Amendments { waived_principal, waived_fee, plan, sale, last, is_cancelled });
 layout!(TakingsEvent { operation, timestamp, settled, before, is_reversed });
 layout!(RepaymentInterval { loan_index, starts_after, end });
 layout!(SaleReversalRefund { loan_index, amount, sale_date });

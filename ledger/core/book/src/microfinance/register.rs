@@ -58,7 +58,7 @@ pub struct MicrofinanceRegister {
     /// The loans for which day-end must recalculate the provision relief, or retry a rejected refund, at the
     /// start of a day.
     pub(crate) relief_recalculations: BTreeSet<(Day, LoanNumber)>,
-    /// The paying party and the amount of each ordinary loan event that a guarantee or group call caused, by event
+    /// The paying party and the amount of each loan event that a guarantee or group call caused, by event
     /// id. Used if the event is reversed.
     pub(crate) security_call_repayments: CowMap<u128, (SecurityLink, Money)>,
     pub(crate) cross_shard_security: CrossShardLoanSecurity,

@@ -3,12 +3,12 @@
 //! **Invariant.** No event precedes the last amendment, and no amendment precedes a repayment, so applying events in
 //! order of arrival gives the result of applying them in order of date.
 
-use super::takings::{LoanSale, RepaymentPlan, TakingsEvent, TakingsLoan};
+use super::takings::{Amendments, LoanSale, RepaymentPlan, TakingsEvent, TakingsLoan};
 use super::terms::TakingsTerms;
 use crate::loan::order::{LoanAction, LoanOperation, PaymentDirection, Reschedule};
 use crate::quantity::{AccountId, Timestamp};
 use fen_loans::event::{EventId, WaivedDebtKind};
-use fen_loans::money::Money;
+use fen_loans::money::{Money, Parts};
 use fen_loans::product::Product;
 use fen_loans::status::LoanStatus as Status;
 use fen_terms::Day;
@@ -27,7 +27,36 @@ const fn is_amendment(action: &LoanAction) -> bool {
     !matches!(action, LoanAction::Repay { .. } | LoanAction::Prepay { .. } | LoanAction::Recover { .. })
 }
 
+/// A loan's state before an event, from which the event's record is made.
+#[derive(Clone, Copy)]
+pub(crate) struct BeforeEvent {
+    amendments: Amendments,
+    outstanding: Parts,
+    recovered: Money,
+}
+
 impl TakingsLoan {
+    pub(crate) fn before_event(&self) -> BeforeEvent {
+        BeforeEvent {
+            amendments: self.amendments,
+            outstanding: self.outstanding(),
+            recovered: self.recovered_amount(),
+        }
+    }
+
+    /// Records an event that has been applied.
+    pub(crate) fn push_event(
+        &mut self,
+        operation: LoanOperation,
+        timestamp: Timestamp,
+        before: &BeforeEvent,
+    ) {
+        let change = before.outstanding - self.outstanding();
+        let settled = (change.principal + self.recovered_amount() - before.recovered, change.interest);
+        let before = before.amendments;
+        self.events.push(TakingsEvent { operation, timestamp, settled, before, is_reversed: false });
+    }
+
     pub(crate) fn event(&self, id: EventId) -> Option<&TakingsEvent> {
         self.events.iter().find(|event| event.operation.id == id)
     }
@@ -40,7 +69,7 @@ impl TakingsLoan {
         timestamp: Timestamp,
         product: &Product,
     ) -> Result<Option<(AccountId, Money)>, Status> {
-        let (before, outstanding, recovered) = (self.amendments, self.outstanding(), self.recovered_amount());
+        let before = self.before_event();
         let payment = if let LoanAction::Reverse { event_id } = operation.act {
             self.reverse_event(event_id)?
         } else {
@@ -58,15 +87,7 @@ impl TakingsLoan {
             payment
         };
         self.fee_earned = self.fee_earned_by(self.repaid_at_write_off.unwrap_or(self.repaid));
-        let change = outstanding - self.outstanding();
-        let settled = (change.principal + self.recovered_amount() - recovered, change.interest);
-        self.events.push(TakingsEvent {
-            operation: operation.clone(),
-            timestamp,
-            settled,
-            before,
-            is_reversed: false,
-        });
+        self.push_event(operation.clone(), timestamp, &before);
         Ok(payment)
     }
 
@@ -116,6 +137,7 @@ impl TakingsLoan {
             LoanAction::Reschedule(change) => self.reschedule(change, on, product)?,
             LoanAction::WriteOff => self.repaid_at_write_off = Some(self.repaid),
             LoanAction::Sell { owner } | LoanAction::SellAt { owner, .. } => {
+                require(product.funders.is_empty(), Status::LoanHasFunders)?;
                 self.amendments.sale = Some(LoanSale { owner, fee_earned: self.fee_earned, price_and_gain });
             }
             _ => return Err(Status::NotForTakingsLoans),
@@ -156,13 +178,20 @@ impl TakingsLoan {
         Ok(())
     }
 
-    /// Reverses a repayment or the last amendment, and returns the refund as a negative payment.
+    /// Reverses a repayment, the last amendment, or the disbursement of a loan that is as it was then. Returns the payment
+    /// that undoes the event's.
     fn reverse_event(&mut self, id: EventId) -> Result<Option<(AccountId, Money)>, Status> {
         let index = self.events.iter().position(|event| event.operation.id == id);
         let event = &mut self.events[index.ok_or(Status::EventNotFound)?];
         require(!matches!(event.operation.act, LoanAction::Reverse { .. }), Status::EventNotReversible)?;
         require(!core::mem::replace(&mut event.is_reversed, true), Status::EventAlreadyReversed)?;
         let TakingsEvent { operation, before, .. } = event.clone();
+        if matches!(operation.act, LoanAction::Disburse(_)) {
+            require(self.repaid.is_zero() && self.amendments == before, Status::LaterEventsRestOnIt)?;
+            let disbursed = self.agreed().principal;
+            self.amendments.is_cancelled = true;
+            return Ok(Some((AccountId::ZERO, disbursed)));
+        }
         let (payment, last) = (payment_of(&operation.act), self.amendments.last.map(|(last, _)| last));
         let last_action = last.and_then(|last| self.event(last)).map(|last| &last.operation.act);
         let is_independent = if is_amendment(&operation.act) {

@@ -16,6 +16,7 @@ use fen_loans::event::EventId;
 use fen_loans::money::{Money, Parts};
 use fen_loans::position::Classification;
 use fen_loans::product::Product;
+use fen_loans::share::{SharedAmounts, funders_share};
 use fen_terms::{Day, Percent};
 
 /// The repayments of one period.
@@ -72,8 +73,10 @@ pub(crate) struct Amendments {
     pub(crate) waived_fee: Money,
     pub(crate) plan: Option<RepaymentPlan>,
     pub(crate) sale: Option<LoanSale>,
-    /// The id and the date of the last amendment or write-off. The id is zero if no loan event caused it.
+    /// The id and the date of the last amendment or write-off. The id is zero for a write-off that posted nothing.
     pub(crate) last: Option<(EventId, Day)>,
+    /// Whether the disbursement was reversed.
+    pub(crate) is_cancelled: bool,
 }
 
 /// A loan event that was applied. The shares of sales are not stored.
@@ -156,12 +159,24 @@ impl TakingsLoan {
         }
     }
 
+    /// Returns the amount disbursed and, as interest, the fee. Both are zero once the disbursement is reversed.
+    pub(crate) fn agreed(&self) -> Parts {
+        if self.amendments.is_cancelled {
+            return Parts::ZERO;
+        }
+        let [principal, interest] = [self.terms.amount.get(), self.terms.fee.get()].map(Money::from_minor);
+        Parts { principal, interest, ..Parts::ZERO }
+    }
+
     /// Returns the amount that the borrower owes, also after a write-off.
     pub(crate) fn amount_owed(&self) -> Money {
-        self.terms.total_repayable()
-            - self.amendments.waived_principal
-            - self.amendments.waived_fee
-            - self.repaid
+        (self.agreed() - self.waived()).total() - self.repaid
+    }
+
+    /// Returns the day of the last change and the arrears on it, if the loan is open.
+    pub(crate) fn open_arrears(&self) -> Option<(Day, Money)> {
+        (self.amount_owed().is_positive() && !self.is_derecognised())
+            .then(|| (self.as_of, self.arrears(self.as_of).0))
     }
 
     pub(crate) fn waived(&self) -> Parts {
@@ -185,8 +200,7 @@ impl TakingsLoan {
 
     /// Returns the fee that a total repayment earns. Once a waiver has used up the principal or the fee, the other takes all.
     pub(crate) fn fee_earned_by(&self, repaid: Money) -> Money {
-        let principal = Money::from_minor(self.terms.amount.get()) - self.amendments.waived_principal;
-        let fee = Money::from_minor(self.terms.fee.get()) - self.amendments.waived_fee;
+        let Parts { principal, interest: fee, .. } = self.agreed() - self.waived();
         self.amortisation.fee_earned(repaid).max(repaid - principal).min(fee)
     }
 
@@ -203,22 +217,25 @@ impl TakingsLoan {
     /// Returns the amount disbursed less the principal repaid or waived before any write-off.
     pub(crate) fn principal_before_write_off(&self) -> Money {
         let repaid = self.repaid_at_write_off.unwrap_or(self.repaid);
-        Money::from_minor(self.terms.amount.get())
-            - self.amendments.waived_principal
-            - (repaid - self.fee_earned)
+        self.agreed().principal - self.amendments.waived_principal - (repaid - self.fee_earned)
     }
 
     /// Returns the principal on the balance sheet.
     pub(crate) fn carrying_principal(&self) -> Money {
-        let is_derecognised = self.repaid_at_write_off.is_some() || self.amendments.sale.is_some();
-        if is_derecognised { Money::ZERO } else { self.principal_before_write_off() }
+        if self.is_derecognised() { Money::ZERO } else { self.principal_before_write_off() }
+    }
+
+    /// Returns whether the loan was written off or sold.
+    pub(crate) const fn is_derecognised(&self) -> bool {
+        self.repaid_at_write_off.is_some() || self.amendments.sale.is_some()
     }
 
     pub(crate) fn recovered_amount(&self) -> Money {
         self.repaid_at_write_off.map_or(Money::ZERO, |before| self.repaid - before)
     }
 
-    pub(crate) fn ledger_position(&self) -> Position {
+    /// Returns the loan's balances in the control accounts, given its own version of the product.
+    pub(crate) fn ledger_position(&self, product: &Product) -> Position {
         let mut position = Position::default();
         if !self.amendments.waived_principal.is_zero() {
             position[Role::Waived] = self.amendments.waived_principal;
@@ -236,6 +253,17 @@ impl TakingsLoan {
         position[Role::Recovery] = -self.recovered_amount();
         position[Role::ProvisionExpense] = self.provision;
         position[Role::Provision] = -self.provision;
+        if !product.funders.is_empty() {
+            position[Role::InterestIncome] += funders_share(self.fee_earned, &product.funders);
+            let shared = SharedAmounts {
+                lost: position[Role::WrittenOff],
+                forgiven: self.amendments.waived_principal,
+                interest: self.fee_earned,
+                recovered: self.recovered_amount(),
+                compensated: Money::ZERO,
+            };
+            shared.assign_to_funders(&mut position, &product.funders);
+        }
         position
     }
 
@@ -403,7 +431,9 @@ impl TakingsLoan {
             self.restart_watch(self.as_of, own);
         }
         let class = self.classify(self.as_of, days_past_due, own).class;
-        self.provision = percent_of(self.carrying_principal(), current.classes.provision_rate(class));
+        let own_principal =
+            self.carrying_principal() - funders_share(self.carrying_principal(), &own.funders);
+        self.provision = percent_of(own_principal, current.classes.provision_rate(class));
         let retries_collection = overdue.is_positive() && self.repaid_at_write_off.is_none();
         let last_unchanged = if retries_collection {
             Some(self.as_of)

@@ -5,6 +5,7 @@ use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementO
 use fen_book::loan::classes::Classes;
 use fen_book::loan::command::{LoanCommand, LoanReply};
 use fen_book::loan::control::{Role, control_account};
+use fen_book::loan::money::Money;
 use fen_book::loan::order::{LoanAction, LoanOperation};
 use fen_book::loan::product::Product;
 use fen_book::microfinance::view::TakingsLoanSummary;
@@ -223,14 +224,39 @@ impl Bank {
         holds.map(|hold| hold.amount.get().cast_signed()).sum()
     }
 
+    /// Returns each funder's share of an amount, rounded down.
+    pub(super) fn funders_shares(&self, amount: Money) -> Vec<i128> {
+        let funders = &self.book.loans().product(ProductNumber(PRODUCT)).unwrap().funders;
+        let share = |percent: Percent| {
+            amount.get() * i128::from(percent.numerator()) / (100 * i128::from(percent.denominator()))
+        };
+        funders.iter().map(|funder| share(funder.share)).collect()
+    }
+
     /// Checks the audits, and that the portfolio agrees with the control accounts.
     pub(super) fn check(&self) {
         assert_eq!(self.book.loans().audit(self.book.accounts()), Vec::<String>::new());
         assert_eq!(self.book.audit_microfinance(), Vec::<String>::new());
         let portfolio = self.book.portfolio().products.remove(0);
-        assert_eq!(portfolio.open.principal.get(), self.control_account_balance(Role::Principal));
+        let funders =
+            [Role::Funder0, Role::Funder1, Role::Funder2].map(|role| self.control_account_balance(role));
+        assert!(
+            portfolio
+                .funders
+                .iter()
+                .map(|(_, stake)| stake.get())
+                .eq(funders.into_iter().take(portfolio.funders.len()))
+        );
+        let of_funders = |amount: fn(&TakingsLoanSummary) -> Money| -> i128 {
+            self.book.takings_loans().flat_map(|loan| self.funders_shares(amount(&loan))).sum()
+        };
+        let principal = self.control_account_balance(Role::Principal) + of_funders(|loan| loan.principal);
+        assert_eq!(portfolio.open.principal.get(), principal);
         assert_eq!(portfolio.open.provision.get(), -self.control_account_balance(Role::Provision));
-        assert_eq!(portfolio.recovered.get(), -self.control_account_balance(Role::Recovery));
+        assert_eq!(
+            portfolio.recovered.get() - of_funders(|loan| loan.recovered),
+            -self.control_account_balance(Role::Recovery)
+        );
         assert!(portfolio.classes.iter().all(|class| class.provision.get() >= 0), "{portfolio:?}");
         let by_class: i128 = portfolio.classes.iter().map(|class| class.provision.get()).sum();
         assert_eq!(by_class, portfolio.open.provision.get());

@@ -2,15 +2,18 @@
 //!
 //! The loan is 10,000.00 with a fee of 1,400.00 and a minimum of 633.33 every 60 days.
 
-use super::bank::{Bank, CASH, LEDGER, PRODUCT, day, product, reversal, square_loans_example_terms};
+use super::bank::{
+    Bank, CASH, LEDGER, PRODUCT, TILL, day, percent, product, reversal, square_loans_example_terms,
+};
 use fen_book::collections::{GroupBy, LoanFilter, Measure};
 use fen_book::loan::bank_days::counts_in_own_month;
 use fen_book::loan::classes::Class;
 use fen_book::loan::control::{Role, control_account};
 use fen_book::loan::event::WaivedDebtKind;
 use fen_book::loan::order::{ALL_AMOUNTS_DUE, LoanAction, Reschedule};
+use fen_book::loan::product::{Funder, Product};
 use fen_book::loan::sale::sale_result_account;
-use fen_book::loan::view::LoanState;
+use fen_book::loan::view::{AppliedLoanEvent, LoanState};
 use fen_book::microfinance::MicrofinanceAction as Action;
 use fen_book::{AccountId, Amount, Behaviour, LoanNumber, ProductNumber};
 
@@ -224,4 +227,82 @@ fn backdated_write_off_counts_in_its_own_month() {
     assert_eq!([Role::WrittenOff, Role::Provision].map(debits_in_march), [1_000_000, 10_000]);
     assert_eq!(bank.control_account_balance(Role::Provision), 0);
     bank.check();
+}
+
+/// Reverses the loan's latest event that is not reversed yet.
+fn reverse_latest(bank: &mut Bank) -> &'static str {
+    let (_, events) = bank.book.loan_events(LoanNumber(LOAN)).unwrap();
+    let is_open = |event: &&AppliedLoanEvent| {
+        !event.is_reversed && !matches!(event.operation.act, LoanAction::Reverse { .. })
+    };
+    let (id, event_id) = (bank.next_id(), events.iter().rfind(is_open).unwrap().operation.id);
+    bank.event(id, 0, None, LoanAction::Reverse { event_id })
+}
+
+#[test]
+fn everything_but_a_sales_share_is_reversed_like_an_event() {
+    const GUARANTOR: u128 = 3;
+    let mut bank = Bank::new(product(), [VENDOR, GUARANTOR]);
+    let (loan_id, guarantor) = (LoanNumber(LOAN), AccountId::new(GUARANTOR));
+    assert_eq!(bank.disburse(VENDOR, LOAN, square_loans_example_terms()), "created");
+    bank.pay(VENDOR, GUARANTOR, 990_000);
+    assert_eq!(
+        bank.submit(VENDOR, Action::AddGuarantee { loan_id, guarantor, amount: Amount::new(50_000) }),
+        "created"
+    );
+    // Day-end collects the 100.00 that is left.
+    bank.close_days(61);
+    bank.pay(TILL, VENDOR, 2_000);
+    let state =
+        |bank: &Bank| (balances(bank), bank.loan(LOAN), bank.balance(GUARANTOR), bank.held(GUARANTOR));
+    let mut earlier = Vec::new();
+    for action in [
+        Action::Repay { id: 11, loan_id, amount: Amount::new(2_000) },
+        Action::CallGuarantee { id: 12, loan_id, guarantor },
+        Action::WriteOff { loan_id },
+    ] {
+        earlier.push(state(&bank));
+        assert_eq!(bank.submit(VENDOR, action), "created");
+    }
+    bank.restart();
+    let event_id = bank.book.loan_events(loan_id).unwrap().1[0].operation.id;
+    assert_eq!(bank.event(13, LOAN, None, LoanAction::Reverse { event_id }), "later_events_rest_on_it");
+    while let Some(expected) = earlier.pop() {
+        assert_eq!((reverse_latest(&mut bank), state(&bank)), ("created", expected));
+    }
+    assert_eq!((reverse_latest(&mut bank), bank.balance(VENDOR)), ("created", 12_000));
+    assert_eq!(reverse_latest(&mut bank), "exceeds_credits");
+    bank.pay(TILL, VENDOR, 988_000);
+    assert_eq!((reverse_latest(&mut bank), bank.held(GUARANTOR)), ("created", 0));
+    bank.restart();
+    bank.close_days(70);
+    assert!(balances(&bank).iter().all(|balance| *balance == 0), "{:?}", balances(&bank));
+    assert_eq!(
+        (bank.loan(LOAN).state, bank.book.portfolio().products[0].drawn_loans),
+        (LoanState::Cancelled, 0)
+    );
+    assert_eq!(bank.disburse(VENDOR, LOAN + 1, square_loans_example_terms()), "created");
+}
+
+#[test]
+fn sale_pays_eight_funders_and_its_reversal_takes_it_back() {
+    let funders = (1..=8).map(|id| Funder { id, share: percent("10") }).collect();
+    let funded = || Product { funders: Vec::clone(&funders), ..product() };
+    let mut old = Bank::with_behaviour(funded(), [VENDOR], Behaviour::V6);
+    assert_eq!(old.disburse(VENDOR, LOAN, square_loans_example_terms()), "product_not_for_takings");
+    let mut bank = Bank::new(funded(), [VENDOR]);
+    assert_eq!(bank.disburse(VENDOR, LOAN, square_loans_example_terms()), "created");
+    let of_roles = |bank: &Bank| {
+        [Role::Principal, Role::InterestIncome, Role::Provision, Role::Funder7]
+            .map(|role| bank.control_account_balance(role))
+    };
+    assert_eq!(of_roles(&bank), [200_000, 0, -2_000, 100_000]);
+    assert_eq!(bank.event(9, LOAN, None, LoanAction::Sell { owner: 5 }), "loan_has_funders");
+    // This sale repays all 11,400.00. Each funder is owed a tenth of the fee, beyond the stake that it has yet to pay.
+    let sale = bank.pay(CASH, VENDOR, 10_000_000);
+    assert_eq!(of_roles(&bank), [0, -28_000, 0, -14_000]);
+    let next = bank.transfer(VENDOR, CASH, 1);
+    assert_eq!(bank.post(&[reversal(&sale, 0), next]), ["created"; 2]);
+    assert_eq!(of_roles(&bank), [200_000, 0, -2_000, 100_000]);
+    bank.check_timestamps();
 }

@@ -54,16 +54,27 @@ pub(super) fn check_step(bank: &Bank, before: &[TakingsLoanSummary], step: StepK
 }
 
 fn check_views_agree_with_ledger(bank: &Bank, loans: &[TakingsLoanSummary]) {
-    let sum = |amount: fn(&TakingsLoanSummary) -> Money| loans.iter().map(amount).sum::<Money>().get();
-    let shown = [
-        sum(|loan| loan.principal),
-        -sum(fee_earned),
-        sum(|loan| loan.lost_principal.unwrap_or_default()),
-        -sum(|loan| loan.recovered),
-        sum(|loan| loan.waived.principal),
-    ];
+    let (mut shown, mut funders) = ([0; 5], [0; 3]);
+    for loan in loans {
+        let lost = loan.lost_principal.unwrap_or_default();
+        let amounts = [
+            (loan.principal, 1),
+            (fee_earned(loan), -1),
+            (lost, 1),
+            (loan.recovered, -1),
+            (loan.waived.principal, 1),
+        ];
+        for (total, (amount, sign)) in shown.iter_mut().zip(amounts) {
+            *total += sign * amount.get();
+            for (funder, share) in funders.iter_mut().zip(bank.funders_shares(amount)) {
+                (*funder, *total) = (*funder + sign * share, *total - sign * share);
+            }
+        }
+    }
+    let balance = |role| bank.control_account_balance(role);
     let roles = [Role::Principal, Role::InterestIncome, Role::WrittenOff, Role::Recovery, Role::Waived];
-    assert_eq!(shown, roles.map(|role| bank.control_account_balance(role)), "L1: {loans:?}");
+    assert_eq!(shown, roles.map(balance), "L1: {loans:?}");
+    assert_eq!(funders, [Role::Funder0, Role::Funder1, Role::Funder2].map(balance), "L1: {loans:?}");
 }
 
 /// Checks the view that loans of every kind have.

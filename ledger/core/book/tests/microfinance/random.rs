@@ -9,7 +9,7 @@ use fen_book::loan::control::Role;
 use fen_book::loan::event::WaivedDebtKind;
 use fen_book::loan::money::Money;
 use fen_book::loan::order::{LoanAction, Reschedule};
-use fen_book::loan::product::Product;
+use fen_book::loan::product::{Funder, Product};
 use fen_book::microfinance::{MicrofinanceAction as Action, ProvisionCoverPolicy, TakingsTerms};
 use fen_book::{AccountId, Amount, LoanNumber, ProductNumber, Transfer, TransferFlags};
 
@@ -43,6 +43,10 @@ impl VendorSimulation {
         let mut product = Product { write_off_days: Some(WRITE_OFF_DAYS), ..product() };
         product.amount.max = Some(Money::new(AMOUNT_MAX));
         product.classes.more_days_than = [0, 30, 60, 90];
+        if seed % 2 == 1 {
+            let funders = (1..).zip(["30", "12.5", "33.33"]);
+            product.funders = funders.map(|(id, share)| Funder { id, share: percent(share) }).collect();
+        }
         let mut bank = Bank::new(
             product,
             accounts().chain(accounts().map(|account| account + GUARANTOR_ACCOUNT_OFFSET)),
@@ -382,7 +386,8 @@ impl VendorSimulation {
             }
         }
         let roles = [Role::Principal, Role::InterestIncome, Role::WrittenOff, Role::Recovery, Role::Waived];
-        assert_eq!(roles.map(|role| self.bank.control_account_balance(role)).iter().sum::<i128>(), net_lent);
+        let roles = roles.into_iter().chain([Role::Funder0, Role::Funder1, Role::Funder2]);
+        assert_eq!(roles.map(|role| self.bank.control_account_balance(role)).sum::<i128>(), net_lent);
     }
 }
 

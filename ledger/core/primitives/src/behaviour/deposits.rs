@@ -73,8 +73,10 @@ rules! {
     counts_takings_loans_in_limits since V7;
     /// Neither a cash deposit nor a sale that its own linked chain reverses repays a takings loan.
     repays_only_from_real_sales since V7;
-    /// A takings loan accepts the events of other loans, and records the date of its write-off.
+    /// A takings loan accepts the events of other loans. Everything that it posts, except a sale's share, is such an event.
     applies_loan_events_to_takings_loans since V7;
+    /// A takings loan can have funders, so a transfer gets enough timestamps to pay each of them from a sale.
+    funds_takings_loans since V7;
     /// Day-end's postings for takings loans and provision relief have the date of the day that it closes.
     dates_microfinance_postings_when_booked since V7;
     /// A customer's loans on credit decisions use up the limit that an approval states.

@@ -27,8 +27,16 @@ impl LoanPlanner<'_> {
                 .clearing_for_remote_payee(account, change.borrower, product)
                 .filter(|_| amount < Money::ZERO);
             remote_payee = clearing.map(|_| account);
-            external_account_change =
-                Some((clearing.map_or_else(|| self.check_account(account, product), Ok)?, amount));
+            // A reversal can refund a guarantor through the clearing account, which no other event may name.
+            let is_reversal = matches!(operation.act, LoanAction::Reverse { .. });
+            let find = || {
+                if is_reversal {
+                    self.slot_or_stand_in(account, product)
+                } else {
+                    self.check_account(account, product)
+                }
+            };
+            external_account_change = Some((clearing.map_or_else(find, Ok)?, amount));
         }
         Ok(LoanPlan {
             product_id: change.product_id,

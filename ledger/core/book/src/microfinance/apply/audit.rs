@@ -22,13 +22,13 @@ const MICROFINANCE_CONTROL_ROLES: [Role; 7] = [
     Role::Provision,
 ];
 
-fn portfolio_entry(loan: &TakingsLoanSummary, principal: Money) -> PortfolioLoan {
+fn portfolio_entry(loan: &TakingsLoanSummary, principal: Money, position: &Position) -> PortfolioLoan {
     PortfolioLoan {
         is_first_time_borrower: false,
         first_drawn_on: Some(loan.disbursed_on),
         drawn: loan.amount,
         principal,
-        control_position: None,
+        control_position: Some(*position),
         classification: loan.classification(),
         provision: loan.provision,
         lost_principal: loan.lost_principal,
@@ -53,8 +53,10 @@ impl Book {
     /// Adds the takings loans and the provision relief to the portfolio of the ordinary loans.
     pub(crate) fn add_microfinance_totals(&self, mut portfolio: Portfolio) -> Portfolio {
         for key in self.microfinance.takings_loans_by_id.values() {
-            let Some(loan) = self.takings_loan_summary(*key) else { continue };
-            let entry = portfolio_entry(&loan, self.microfinance.loan(*key).outstanding().principal);
+            let summary = self.takings_loan_summary(*key).filter(|loan| loan.state != LoanState::Cancelled);
+            let (Some(summary), loan) = (summary, self.microfinance.loan(*key)) else { continue };
+            let position = loan.ledger_position(self.loans.own_and_current_product(loan).0);
+            let entry = portfolio_entry(&summary, loan.outstanding().principal, &position);
             product_portfolio_mut(&mut portfolio, loan.product_id).add_loan(&entry);
         }
         for product in &mut portfolio.products {
@@ -84,15 +86,15 @@ impl Book {
         let mut errors = Vec::new();
         let mut sums: BTreeMap<ProductNumber, Position> = BTreeMap::new();
         for loan in self.microfinance.takings_accounts.values().flat_map(|account| &account.loans) {
-            sums.entry(loan.product_id).or_default().add(&loan.ledger_position());
-            // A loan has the provision rates of the version that was current at its last change or day-end.
             let own = self.loans.product_at_version(loan.product_id, loan.product_version);
+            sums.entry(loan.product_id).or_default().add(&loan.ledger_position(own));
+            // A loan has the provision rates of the version that was current at its last change or day-end.
             let mut versions =
                 self.loans.products.get(&loan.product_id).into_iter().flat_map(|one| &one.versions);
             let is_as_posted = versions.any(|version| {
                 let mut expected = loan.clone();
                 expected.update_fee_and_provision(loan.as_of, own, version);
-                expected.ledger_position() == loan.ledger_position()
+                expected.ledger_position(own) == loan.ledger_position(own)
             });
             let paid: Money = loan.repayments_by_period.iter().map(|paid| paid.amount).sum();
             if paid != loan.repaid || loan.amount_owed() < Money::ZERO || !is_as_posted {

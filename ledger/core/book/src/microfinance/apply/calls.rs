@@ -161,16 +161,14 @@ impl Book {
         if let Some(key) = self.microfinance.takings_loans_by_id.get(&loan.id).copied() {
             self.post_takings_repayment(key, payer, amount, after);
         } else {
-            let act = if loan.is_written_off {
-                LoanAction::Recover { account_id, amount: amount.to_amount() }
-            } else {
-                LoanAction::Repay { account_id, amount: amount.to_amount(), in_advance: None }
-            };
+            let act = LoanAction::collection(account_id, amount, loan.is_written_off);
             let effective_on = BusinessDate::from(self.loans.today());
             let mut operation = LoanOperation { id, loan_id: loan.id, effective_on, act };
             let last = after.plus(TIMESTAMPS_PER_EVENT);
             let status = self.apply_loan_operation(&mut operation, Originator::Bank, last, context).status;
             require(status == LoanStatus::Created, AgreementStatus::Loan(status))?;
+        }
+        if self.applied_loan_operation(id).is_some() {
             self.microfinance.security_call_repayments.insert(id, (link, amount));
         }
         self.record_remote_party_clearing(link, amount);

@@ -3,9 +3,9 @@
 
 use super::posting::PostingDetails;
 use crate::day_end_task::DayEndTask;
+use crate::microfinance::PROVISION_CODE;
 use crate::microfinance::register::TakingsLoanKey;
 use crate::microfinance::security::pro_rata;
-use crate::microfinance::{PROVISION_CODE, TAKINGS_REPAYMENT_CODE};
 use crate::quantity::{AccountSlot, Timestamp};
 use crate::{Book, LoanNumber, ProductNumber};
 use fen_loans::control::{Position, Role};
@@ -79,19 +79,13 @@ impl Book {
             .arrears(evaluation_date)
             .0
             .min(self.unencumbered_balance(key.0, Money::ZERO));
-        let transfer_code = if amount.is_zero() { PROVISION_CODE } else { TAKINGS_REPAYMENT_CODE };
-        let details = PostingDetails {
-            external_account_change: Some((key.0, amount)),
-            transfer_code,
-            evaluation_date,
-            preceding_timestamp,
-        };
         let closed = evaluation_date.plus_days(-1).unwrap_or(evaluation_date);
-        let mut last = self.update_and_post_takings_loan(key, details, &|loan| {
-            if amount.is_positive() {
-                loan.repay(amount, closed);
-            }
-        });
+        let mut last = self.collect_for_takings_loan(
+            key,
+            (key.0, amount),
+            (closed, evaluation_date),
+            preceding_timestamp,
+        );
         let loan = self.microfinance.loan(key);
         let (id, (overdue, days_past_due)) = (loan.id, loan.arrears(evaluation_date));
         let days_max = self.loans.product_at_version(loan.product_id, loan.product_version).write_off_days;

@@ -1,8 +1,10 @@
 //! Connects takings loans to the loan planner: finds their events, and plans and records a new one.
 
+use crate::bank_ids::bank_generated_transfer_id;
 use crate::loan::order::{ALL_AMOUNTS_DUE, LoanAction, LoanOperation};
 use crate::loan::view::AppliedLoanEvent;
 use crate::microfinance::register::TakingsLoanKey;
+use crate::microfinance::servicing::BeforeEvent;
 use crate::microfinance::takings::{TakingsEvent, TakingsLoan};
 use crate::quantity::{AccountId, Timestamp};
 use crate::{Book, LoanNumber, ProductNumber};
@@ -132,7 +134,7 @@ impl Book {
             key,
             product_id: before.product_id,
             borrower: self.accounts.get(key.0).id,
-            control_account_change: after.ledger_position().since(&before.ledger_position()),
+            control_account_change: after.ledger_position(own).since(&before.ledger_position(own)),
             sale_gain: after.sale_gain() - before.sale_gain(),
             payment,
             after,
@@ -149,7 +151,7 @@ impl Book {
         let [before, after] = [before.clone(), after].map(|mut loan| {
             loan.as_of = day;
             loan.update_fee_and_provision(day, own, current);
-            loan.ledger_position()
+            loan.ledger_position(own)
         });
         Some(after.since(&before))
     }
@@ -166,5 +168,30 @@ impl Book {
         state.account_mut(key.0).update_repayment_intervals(timestamp, Money::ZERO);
         state.move_in_day_end_schedule(key, before.next_processing_day, next_day);
         state.takings_loans_by_event.insert(operation.id, key);
+        self.record_takings_notices(key, before.open_arrears(), timestamp);
+    }
+
+    /// Records what was posted after `preceding_timestamp` as an event with the id of its first transfer, by which it can be
+    /// reversed. Returns that id.
+    pub(super) fn record_posting_as_event(
+        &mut self,
+        key: TakingsLoanKey,
+        (act, on): (LoanAction, Day),
+        before: &BeforeEvent,
+        preceding_timestamp: Timestamp,
+    ) -> Option<EventId> {
+        let timestamp = self.journal_tail.last_transfer_timestamp();
+        if timestamp <= preceding_timestamp || !self.behaviour().applies_loan_events_to_takings_loans() {
+            return None;
+        }
+        let id = bank_generated_transfer_id(preceding_timestamp.plus(1)).get();
+        let loan = &mut self.microfinance.account_mut(key.0).loans[key.1];
+        loan.push_event(
+            LoanOperation { id, loan_id: loan.id, effective_on: on.into(), act },
+            timestamp,
+            before,
+        );
+        self.microfinance.takings_loans_by_event.insert(id, key);
+        Some(id)
     }
 }

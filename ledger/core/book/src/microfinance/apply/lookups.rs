@@ -89,6 +89,7 @@ impl Book {
         let is_written_off = loan.repaid_at_write_off.is_some();
         let state = match loan.amendments.sale {
             Some(_) => LoanState::Sold,
+            None if loan.amendments.is_cancelled => LoanState::Cancelled,
             None if is_written_off => LoanState::WrittenOff,
             None if loan.amount_owed().is_zero() => LoanState::Closed,
             None => LoanState::Active,
@@ -100,7 +101,7 @@ impl Book {
             ledger: account.ledger,
             state,
             disbursed_on: loan.disbursed_on,
-            amount: Money::from_minor(loan.terms.amount.get()),
+            amount: loan.agreed().principal,
             repaid: loan.repaid,
             waived: loan.waived(),
             owed: loan.amount_owed(),

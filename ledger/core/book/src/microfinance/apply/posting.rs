@@ -32,7 +32,7 @@ pub(crate) struct PostingDetails {
 
 impl Loans {
     /// Returns a takings loan's own product version, and the one whose provision rates apply to it.
-    pub(super) fn own_and_current_product(&self, loan: &TakingsLoan) -> (&Product, &Product) {
+    pub(crate) fn own_and_current_product(&self, loan: &TakingsLoan) -> (&Product, &Product) {
         let own = self.product_at_version(loan.product_id, loan.product_version);
         (own, self.product(loan.product_id).filter(|_| self.behaviour.dates_product_rates()).unwrap_or(own))
     }
@@ -157,8 +157,12 @@ impl Book {
         details: PostingDetails,
         change: &dyn Fn(&mut TakingsLoan),
     ) -> Timestamp {
-        let before = self.microfinance.loan(key).ledger_position();
-        self.post_takings_loan(key, &before, details, change)
+        let loan = self.microfinance.loan(key);
+        let own = self.loans.product_at_version(loan.product_id, loan.product_version);
+        let (before, arrears) = (loan.ledger_position(own), loan.open_arrears());
+        let last = self.post_takings_loan(key, &before, details, change);
+        self.record_takings_notices(key, arrears, last);
+        last
     }
 
     /// Like [`Book::update_and_post_takings_loan`], given the position that was posted before.
@@ -176,7 +180,7 @@ impl Book {
         let (own, current) = self.loans.own_and_current_product(loan);
         loan.update_fee_and_provision(details.evaluation_date, own, current);
         let (ids, next_processing_day) = ((loan.product_id, loan.id), loan.next_processing_day);
-        let mut difference = loan.ledger_position().since(before);
+        let mut difference = loan.ledger_position(own).since(before);
         let repaid =
             details.external_account_change.map_or(Money::ZERO, |(_, amount)| amount.clamp_to_non_negative());
         account.update_repayment_intervals(details.preceding_timestamp, repaid);

@@ -1,9 +1,9 @@
 //! Repays takings loans from sales, in the command that posts each sale.
 //!
-//! Every record needs its own timestamp, so in a book with takings loans a transfer gets eight:
+//! Every record needs its own timestamp, so in a book with takings loans a transfer gets 32:
 //!
 //! ```text
-//! | refund, if the transfer reverses a sale (3) | the transfer | repayment, if it is a sale (4) |
+//! | refund, if the transfer reverses a sale (15) | the transfer | repayment, if it is a sale (16) |
 //! ```
 //!
 //! The refund comes first because the reversal needs its funds. A book without takings loans runs its transfers
@@ -21,7 +21,10 @@ use crate::home::{Home, home};
 use crate::microfinance::takings::TakingsLoan;
 use crate::microfinance::takings_account::{SaleReversalRefund, TakingsAccount};
 use crate::microfinance::{CASH_ACCOUNT_CODE, TAKINGS_REFUND_CODE, TAKINGS_SHARE_CODE};
-use crate::outcome::{TIMESTAMPS_PER_TRANSFER_WITH_TAKINGS, TimestampedStatus};
+use crate::outcome::{
+    TIMESTAMPS_PER_TRANSFER_WITH_TAKINGS as WIDE, TIMESTAMPS_PER_TRANSFER_WITHOUT_FUNDERS as NARROW,
+    TimestampedStatus,
+};
 use crate::payment::batch::{BatchProcessor, EventPosition, run};
 use crate::payment::clearing::{Step, is_clearing, step_id};
 use crate::payment::plan::{
@@ -35,12 +38,10 @@ use crate::transfer::{Transfer, TransferFlags};
 use core::marker::PhantomData;
 use fen_loans::money::Money;
 
-/// [`TIMESTAMPS_PER_TRANSFER_WITH_TAKINGS`] as a number of timestamps.
-const TIMESTAMPS_PER_TRANSFER_WITH_TAKINGS_U64: u64 = 8;
-const _: () = assert!(TIMESTAMPS_PER_TRANSFER_WITH_TAKINGS == 8, "the two constants must be equal");
-
-/// The number of a transfer's timestamps that precede its own.
-const REFUND_TIMESTAMP_COUNT: u64 = 3;
+/// Returns the number of a transfer's timestamps that precede its own.
+const fn refund_timestamp_count(per_transfer: u64) -> u64 {
+    (per_transfer / 2).saturating_sub(1)
+}
 
 /// The flags that an exact reversal cannot have.
 const FLAGS_EXCLUDING_EXACT_REVERSAL: TransferFlags = TransferFlags::PENDING
@@ -65,17 +66,17 @@ impl AsRef<TransferPlan> for SalePlan {
 }
 
 /// A batch of transfers, extended by the repayments and refunds that they cause.
-struct BatchWithSalesRepayments<B>(PhantomData<B>);
+struct BatchWithSalesRepayments<B, const TIMESTAMPS: u64>(PhantomData<B>);
 
-impl<B: BatchProcessor<Event = Transfer, Plan = TransferPlan>> BatchProcessor
-    for BatchWithSalesRepayments<B>
+impl<B: BatchProcessor<Event = Transfer, Plan = TransferPlan>, const TIMESTAMPS: u64> BatchProcessor
+    for BatchWithSalesRepayments<B, TIMESTAMPS>
 {
     type Event = Transfer;
     type Plan = SalePlan;
     type Status = B::Status;
     type Output = B::Output;
 
-    const TIMESTAMPS_PER_EVENT: u64 = TIMESTAMPS_PER_TRANSFER_WITH_TAKINGS_U64;
+    const TIMESTAMPS_PER_EVENT: u64 = TIMESTAMPS;
     const LINKED_EVENT_FAILED: B::Status = B::LINKED_EVENT_FAILED;
     const LINKED_EVENT_CHAIN_OPEN: B::Status = B::LINKED_EVENT_CHAIN_OPEN;
 
@@ -225,7 +226,13 @@ fn plan_sale_reversal_refund(
 impl Book {
     /// Returns the number of timestamps per transfer in this book.
     pub(crate) fn timestamps_per_transfer(&self) -> u64 {
-        if self.microfinance.has_takings_loans() { TIMESTAMPS_PER_TRANSFER_WITH_TAKINGS_U64 } else { 1 }
+        if !self.microfinance.has_takings_loans() {
+            1
+        } else if self.behaviour().funds_takings_loans() {
+            WIDE
+        } else {
+            NARROW
+        }
     }
 
     /// Returns whether a credit comes from the bank's cash. A customer's account with that code has a debit limit.
@@ -250,11 +257,13 @@ impl Book {
     ) -> Vec<B::Output> {
         // Imported transfers keep their own timestamps. They are not a merchant's takings, so they repay no loan.
         let is_imported = events.first().is_some_and(|event| event.flags.contains(TransferFlags::IMPORTED));
-        if !self.microfinance.has_takings_loans() || is_imported {
-            return run::<B>(self, events, last, context);
+        let per_transfer = if is_imported { 1 } else { self.timestamps_per_transfer() };
+        let last = last.plus(refund_timestamp_count(per_transfer));
+        match per_transfer {
+            WIDE => run::<BatchWithSalesRepayments<B, WIDE>>(self, events, last, context),
+            NARROW => run::<BatchWithSalesRepayments<B, NARROW>>(self, events, last, context),
+            _ => run::<B>(self, events, last, context),
         }
-        let shifted = last.plus(REFUND_TIMESTAMP_COUNT);
-        run::<BatchWithSalesRepayments<B>>(self, events, shifted, context)
     }
 
     /// Like [`Book::apply_client_transfers`], for a side of a chain.
@@ -267,11 +276,12 @@ impl Book {
         last: Timestamp,
         context: &CommandContext<'_>,
     ) -> SideResult {
-        if !self.microfinance.has_takings_loans() {
-            return run_side::<B>(self, events, action, last, context);
+        let last = last.plus(refund_timestamp_count(self.timestamps_per_transfer()));
+        match self.timestamps_per_transfer() {
+            WIDE => run_side::<BatchWithSalesRepayments<B, WIDE>>(self, events, action, last, context),
+            NARROW => run_side::<BatchWithSalesRepayments<B, NARROW>>(self, events, action, last, context),
+            _ => run_side::<B>(self, events, action, last, context),
         }
-        let shifted = last.plus(REFUND_TIMESTAMP_COUNT);
-        run_side::<BatchWithSalesRepayments<B>>(self, events, action, shifted, context)
     }
 
     #[inline(never)]
@@ -327,7 +337,7 @@ impl Book {
     fn post_sale_reversal_refund(&mut self, reversal: &TransferPlan, refund: SaleReversalRefund) {
         let (slot, evaluation_date) = (reversal.debit, self.loans.today());
         let amount = refund.amount.min(self.microfinance.loan((slot, refund.loan_index)).repaid);
-        let preceding_timestamp = reversal.record.timestamp.minus(REFUND_TIMESTAMP_COUNT + 1);
+        let preceding_timestamp = reversal.record.timestamp.minus(self.timestamps_per_transfer() / 2);
         let details = PostingDetails {
             external_account_change: Some((slot, -amount)),
             transfer_code: TAKINGS_REFUND_CODE,

@@ -6,11 +6,12 @@ use crate::account::AccountFlags;
 use crate::context::CommandContext;
 use crate::home::{Home, home};
 use crate::loan::lending_limits::DrawLimitInputs;
+use crate::loan::order::{LoanAction, Opening};
 use crate::microfinance::register::TakingsLoanKey;
 use crate::microfinance::takings::TakingsLoan;
 use crate::microfinance::{
-    MicrofinanceStatus as Status, TAKINGS_DISBURSEMENT_CODE, TAKINGS_REPAYMENT_CODE, TAKINGS_WRITE_OFF_CODE,
-    TakingsTerms,
+    MicrofinanceStatus as Status, PROVISION_CODE, TAKINGS_DISBURSEMENT_CODE, TAKINGS_REPAYMENT_CODE,
+    TAKINGS_WRITE_OFF_CODE, TakingsTerms,
 };
 use crate::payment::plan::{PaymentToCheck, PlanningView};
 use crate::quantity::{AccountId, AccountSlot, Amount, Timestamp};
@@ -71,8 +72,10 @@ impl Book {
         require(has_same_ledger, AgreementStatus::AccountMustHaveTheProductsLedger)?;
         let today = self.loans.business_date.ok_or(Status::NoBusinessDate)?;
         require(terms.can_start_on(today), Status::FinalOnOutOfRange)?;
-        let has_third_parties =
-            !product.funders.is_empty() || product.subsidy.is_some() || product.compensation.is_some();
+        let may_be_funded = self.behaviour().funds_takings_loans();
+        let has_third_parties = !(may_be_funded || product.funders.is_empty())
+            || product.subsidy.is_some()
+            || product.compensation.is_some();
         require(!has_third_parties && product.limits.regions.is_empty(), Status::ProductNotForTakings)?;
         require(!self.microfinance.has_outstanding_takings_loan(slot), Status::AccountHasATakingsLoan)?;
         let amount = require_positive(terms.amount)?;
@@ -101,6 +104,10 @@ impl Book {
             preceding_timestamp,
         };
         self.post_takings_loan(key, &Position::default(), details, &|_| {});
+        let opening = Opening { product_id, account_id, amount: terms.amount, ..Opening::default() };
+        let (act, before) =
+            (LoanAction::Disburse(Box::new(opening)), self.microfinance.loan(key).before_event());
+        self.record_posting_as_event(key, (act, today), &before, preceding_timestamp);
         Ok(())
     }
 
@@ -151,7 +158,7 @@ impl Book {
         Ok(())
     }
 
-    /// Repays a takings loan from an account that has the funds.
+    /// Repays a takings loan on the business date, from an account that has the funds.
     pub(super) fn post_takings_repayment(
         &mut self,
         key: TakingsLoanKey,
@@ -159,14 +166,35 @@ impl Book {
         amount: Money,
         preceding_timestamp: Timestamp,
     ) {
-        let evaluation_date = self.loans.today();
+        let today = self.loans.today();
+        self.collect_for_takings_loan(key, (payer, amount), (today, today), preceding_timestamp);
+    }
+
+    /// Posts a repayment with a value date, and the loan's position as of another day. The amount may be zero.
+    pub(super) fn collect_for_takings_loan(
+        &mut self,
+        key: TakingsLoanKey,
+        (payer, amount): (AccountSlot, Money),
+        (value_date, evaluation_date): (Day, Day),
+        preceding_timestamp: Timestamp,
+    ) -> Timestamp {
         let details = PostingDetails {
             external_account_change: Some((payer, amount)),
-            transfer_code: TAKINGS_REPAYMENT_CODE,
+            transfer_code: if amount.is_zero() { PROVISION_CODE } else { TAKINGS_REPAYMENT_CODE },
             evaluation_date,
             preceding_timestamp,
         };
-        self.update_and_post_takings_loan(key, details, &|loan| loan.repay(amount, evaluation_date));
+        if amount.is_zero() {
+            return self.update_and_post_takings_loan(key, details, &|_| {});
+        }
+        let (loan, account_id) = (self.microfinance.loan(key), self.accounts.get(payer).id);
+        let (before, act) = (
+            loan.before_event(),
+            LoanAction::collection(account_id, amount, loan.repaid_at_write_off.is_some()),
+        );
+        let last = self.update_and_post_takings_loan(key, details, &|loan| loan.repay(amount, value_date));
+        self.record_posting_as_event(key, (act, value_date), &before, preceding_timestamp);
+        last
     }
 
     pub(super) fn write_off_takings_loan(
@@ -197,9 +225,15 @@ impl Book {
             evaluation_date,
             preceding_timestamp,
         };
-        let last = self.behaviour().applies_loan_events_to_takings_loans().then_some((0, evaluation_date));
-        self.update_and_post_takings_loan(key, details, &|loan| {
-            (loan.repaid_at_write_off, loan.amendments.last) = (Some(loan.repaid), last);
-        })
+        let before = self.microfinance.loan(key).before_event();
+        let last = self
+            .update_and_post_takings_loan(key, details, &|loan| loan.repaid_at_write_off = Some(loan.repaid));
+        let event = (LoanAction::WriteOff, evaluation_date);
+        let id = self.record_posting_as_event(key, event, &before, preceding_timestamp);
+        if self.behaviour().applies_loan_events_to_takings_loans() {
+            self.microfinance.account_mut(key.0).loans[key.1].amendments.last =
+                Some((id.unwrap_or(0), evaluation_date));
+        }
+        last
     }
 }

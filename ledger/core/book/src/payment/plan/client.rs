@@ -19,7 +19,7 @@ use crate::account::AccountFlags;
 use crate::bank_ids::{Originator, is_bank_generated_id};
 use crate::context::PaymentStep;
 use crate::customer::CustomerState;
-use crate::outcome::TIMESTAMPS_PER_TRANSFER_WITH_TAKINGS;
+use crate::outcome::TIMESTAMPS_PER_TRANSFER_WITHOUT_FUNDERS;
 use crate::payment::clearing::is_clearing;
 use crate::payment::mark::Mark;
 use crate::payment::reversal::reversed_payment_id;
@@ -235,12 +235,13 @@ impl PlanningView<'_> {
     }
 
     /// Returns whether the timestamps of two client transfers are those of adjacent events of a batch. The
-    /// distance is one before the book's first takings loan and for imported transfers, and otherwise
-    /// [`TIMESTAMPS_PER_TRANSFER_WITH_TAKINGS`].
+    /// distance is one before the book's first takings loan and for imported transfers, and otherwise that of
+    /// the behaviour version at the time.
     fn is_next_in_batch(&self, one: &Transfer, next: &Transfer) -> bool {
         let distance = next.timestamp.get().saturating_sub(one.timestamp.get());
         distance == 1
-            || (usize::try_from(distance) == Ok(TIMESTAMPS_PER_TRANSFER_WITH_TAKINGS)
+            || ([TIMESTAMPS_PER_TRANSFER_WITHOUT_FUNDERS, self.book.timestamps_per_transfer()]
+                .contains(&distance)
                 && !one.flags.contains(TransferFlags::IMPORTED)
                 && self.book.microfinance.had_takings_loans_at(one.timestamp))
     }
