@@ -19,30 +19,24 @@ impl Ledger {
 
     /// Like [`Ledger::preview`], with another form of the loans.
     #[doc(hidden)]
-    pub fn preview_with<L: Send + 'static>(
-        &self,
-        body: Body,
-        read_loan: ReadLoan<L>,
-    ) -> LedgerResult<Preview<L>> {
+    pub fn preview_with<L>(&self, body: Body, read_loan: ReadLoan<L>) -> LedgerResult<Preview<L>> {
         self.check_command(&body)?;
-        match &*self.backend {
+        let (clone, now, prefetch, body) = match &*self.backend {
             Backend::Memory(memory) => {
                 let memory = lock_and_expire(memory)?;
-                let last = memory.last_timestamp_of(&body.command())?;
-                catch_panic(|| {
-                    memory.book.clone().into_preview(&body.command(), last, &Prefetch::empty(), read_loan)
-                })
+                (memory.book.clone(), memory.last_timestamp_of(&body.command())?, Prefetch::empty(), body)
             }
             Backend::Durable(durable) => {
                 let now = durable.clock();
-                durable.read(move |shard| {
+                durable.read(move |shard| -> LedgerResult<_> {
                     let mut clone = shard.book().clone();
                     // The log activates the newest rules before the first command that this release writes.
                     clone.set_behaviour_version(Behaviour::NEWEST);
-                    let prefetch = shard.prefetch(&body.command(), &CrossShardFacts::default())?;
-                    catch_panic(|| clone.into_preview(&body.command(), now, &prefetch, read_loan))
-                })?
+                    Ok((clone, now, shard.prefetch(&body.command(), &CrossShardFacts::default())?, body))
+                })??
             }
-        }
+        };
+        // On the caller's thread, so that a preview delays no command.
+        catch_panic(|| clone.into_preview(&body.command(), now, &prefetch, read_loan))
     }
 }

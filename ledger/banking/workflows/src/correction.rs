@@ -12,7 +12,7 @@
 use crate::formatting::{format_id, parse_amount};
 use crate::loan::{ComponentAmounts, LoanResponse};
 use crate::loan_history::{PostedLoanEvent, group_postings_into_events};
-use fen_book::home::id_at_home;
+use fen_book::home::{home, id_at_home};
 use fen_book::loan::bank_days::explicit_value_date;
 use fen_book::loan::codes::EVENT_CODE;
 use fen_book::loan::command::{LoanCommand, LoanReply};
@@ -28,10 +28,18 @@ use fen_ledger::{Body, Direction, Period, TransferSearch, control_role, loan_pos
 use fen_terms::{Day, Rate, RateBasis};
 use std::collections::BTreeMap;
 use std::num::NonZeroU64;
+use std::panic::resume_unwind;
+use std::thread;
 use uuid::Uuid;
 
 /// The number of loans in one command, which must fit into a proposal.
 const LOANS_PER_COMMAND: usize = 64;
+
+/// The number of loans in one preview, which starts with a clone of the book.
+const LOANS_PER_PREVIEW: usize = 4 * LOANS_PER_COMMAND;
+
+/// The number of previews that run at the same time.
+const CONCURRENT_PREVIEWS: usize = 4;
 
 /// An error, and the loans that have it.
 #[derive(Clone, Debug)]
@@ -158,23 +166,45 @@ fn run(
         for draft in &mut drafts {
             draft.obstacle = rejection;
         }
-        return finish(books, drafts, number);
+        return finish(books, &mut drafts, number);
     }
     let mut results = Vec::new();
     let first_draws: Vec<_> = find_first_draws(books, &correction.loans.loans)?.into_iter().collect();
-    for batch in first_draws.chunks(LOANS_PER_COMMAND) {
-        let ids: Vec<_> = batch.iter().map(|(loan, _)| *loan).collect();
-        let mut drafts = Vec::new();
-        for (mut draft, (_, opened_on)) in read_loans(books, &ids, number)?.into_iter().zip(batch) {
-            if correction.loans.includes(&draft, *opened_on) {
-                draft.remove_error(books, &correction.mistake, *opened_on)?;
-                drafts.push(draft);
+    for round in first_draws.chunks(CONCURRENT_PREVIEWS * LOANS_PER_PREVIEW) {
+        let batches: Vec<_> = thread::scope(|scope| {
+            let spawn = |batch| scope.spawn(move || draft_loans(books, correction, batch, number));
+            let threads: Vec<_> = round.chunks(LOANS_PER_PREVIEW).map(spawn).collect();
+            threads
+                .into_iter()
+                .map(|thread| thread.join().unwrap_or_else(|panic| resume_unwind(panic)))
+                .collect()
+        });
+        for drafts in batches {
+            for command in drafts?.chunks_mut(LOANS_PER_COMMAND) {
+                results.extend(finish(books, command, number)?);
             }
         }
-        revise(books, &mut drafts)?;
-        results.extend(finish(books, drafts, number)?);
     }
     Ok(results)
+}
+
+/// Returns the revised drafts of those loans that the correction affects. Each loan comes with the date of its first draw.
+fn draft_loans(
+    books: &dyn Connection,
+    correction: &Correction,
+    loans: &[(LoanNumber, Day)],
+    number: u64,
+) -> Result<Vec<Draft>, ConnectionError> {
+    let ids: Vec<_> = loans.iter().map(|(loan, _)| *loan).collect();
+    let mut drafts = Vec::new();
+    for (mut draft, (_, opened_on)) in read_loans(books, &ids, number)?.into_iter().zip(loans) {
+        if correction.loans.includes(&draft, *opened_on) {
+            draft.remove_error(books, &correction.mistake, *opened_on)?;
+            drafts.push(draft);
+        }
+    }
+    revise(books, &mut drafts)?;
+    Ok(drafts)
 }
 
 impl Selection {
@@ -539,7 +569,10 @@ fn preview_drafts(books: &dyn Connection, drafts: &mut [&mut Draft]) -> Result<(
     }
     let preview = match books.preview(Body::Loans(LoanCommand::Orders(operations(drafts)).encode())) {
         Err(error) if drafts.len() > 1 && matches!(error.cause(), Some(ErrorCause::SpansShards)) => {
-            return drafts.chunks_mut(1).try_for_each(|one| preview_drafts(books, one));
+            // A shard serves ranges of slots.
+            drafts.sort_by_key(|draft| home(draft.account).slot());
+            let half = drafts.len().div_ceil(2);
+            return drafts.chunks_mut(half).try_for_each(|part| preview_drafts(books, part));
         }
         preview => preview?,
     };
@@ -558,7 +591,7 @@ fn preview_drafts(books: &dyn Connection, drafts: &mut [&mut Draft]) -> Result<(
 /// Posts the drafts that are ready, unless the number is zero, and returns the results of all.
 fn finish(
     books: &dyn Connection,
-    mut drafts: Vec<Draft>,
+    drafts: &mut [Draft],
     number: u64,
 ) -> Result<Vec<CorrectedLoan>, ConnectionError> {
     let mut ready: Vec<&mut Draft> = drafts.iter_mut().filter(|draft| draft.is_ready()).collect();

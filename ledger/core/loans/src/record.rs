@@ -100,10 +100,12 @@ impl Loan {
         }) else {
             return false;
         };
-        [self.events_through(change.effective_on), self.events.clone()].into_iter().any(|after| {
+        let raises = |after: &[Event]| {
             let before = after.split_last().map_or(&[][..], |(_, earlier)| earlier);
-            self.raises_unpaid_instalments(before, &after, None, today)
-        })
+            self.raises_unpaid_instalments(before, after, None, today)
+        };
+        let until_change = self.events_through(change.effective_on);
+        raises(&until_change) || (until_change.len() < self.events.len() && raises(&self.events))
     }
 
     /// Returns whether the events `after` leave more unpaid than those `before`, on a due date that follows `since` and

@@ -4,7 +4,7 @@
 //! `first_due_on` if specified, otherwise `disbursed_on`. A first period that is then longer or shorter than
 //! a regular one is not charged as a full period: it accrues the day count's fraction of a year.
 
-use crate::day::{Day, Period, PeriodUnit};
+use crate::day::{Day, DueDays, Period, PeriodUnit};
 use crate::day_count::{Share, actual_days, days_in_thirty_day_months, whole_months};
 use crate::terms::{PERIODS_MAX, Terms, TermsStatus, Timing};
 
@@ -105,13 +105,11 @@ fn regular_spans(
         return Err(TermsStatus::FirstDueMustFollowDisbursement);
     }
     let mut from = disbursed_on;
-    (0..u32::from(periods))
+    let mut due_days =
+        first_due_on.into_iter().chain(DueDays::after(first_due_on.unwrap_or(disbursed_on), period));
+    (0..periods)
         .map(|index| {
-            let due = match first_due_on {
-                Some(anchor) => anchor.plus_periods(period, index),
-                None => disbursed_on.plus_periods(period, index + 1),
-            }
-            .ok_or(TermsStatus::DueDateOutOfRange)?;
+            let due = due_days.next().ok_or(TermsStatus::DueDateOutOfRange)?;
             let span = if index == 0 {
                 Span::first_period(from, due, period)
             } else {

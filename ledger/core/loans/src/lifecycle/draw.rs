@@ -232,6 +232,10 @@ impl LoanLifecycle<'_> {
         terms.principal =
             to_schedule_money(terms.disbursements.iter().map(|draw| from_schedule_money(draw.amount)).sum());
         terms.disbursed_on = self.schedule_start_date();
+        // An empty list means the same, and allows machine integers.
+        if matches!(terms.disbursements[..], [only] if only.on == terms.disbursed_on) {
+            terms.disbursements.clear();
+        }
         let mut planned = schedule(&terms).map_err(LoanStatus::Terms)?.instalments;
         let includes_due_day_draws = self.terms.later_draws == LaterDraws::WholeTerm
             && self.contract.behaviour.bills_draw_on_same_day_instalment();

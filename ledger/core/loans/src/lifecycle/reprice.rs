@@ -325,24 +325,23 @@ impl LoanLifecycle<'_> {
     /// Accrues penalty interest up to a day, at the product's multiple of the rate. On days when overdue
     /// principal already accrues ordinary interest, only the excess over the ordinary rate is charged.
     pub(crate) fn accrue_penalty_interest(&mut self, to: Day) {
-        let Some(multiple) = self.contract.penalty_multiple else { return };
+        let is_overdue = |row: &ScheduleRow| row.due_on < to && row.outstanding().principal.is_positive();
+        let Some(multiple) = self.contract.penalty_multiple.filter(|_| self.rows.iter().any(is_overdue))
+        else {
+            return;
+        };
         let full_multiple = crate::rational::ratio(multiple.numerator(), multiple.denominator());
         let excess_multiple = (&full_multiple - crate::rational::ratio(1, 1)).max(BigRational::zero());
         let (aged_to, rate) = (self.penalties_accrued_to, self.rate_on(to));
         let ordinary_until = self.overdue_accrues_until().min(to);
-        for row in &mut self.rows {
-            let overdue = row.outstanding().principal;
-            if row.due_on < to && overdue.is_positive() {
-                let from = row.due_on.max(aged_to);
-                let intervals = [
-                    (from, ordinary_until, &excess_multiple),
-                    (from.max(ordinary_until), to, &full_multiple),
-                ];
-                for (from, to, multiple) in intervals.into_iter().filter(|(from, to, _)| from < to) {
-                    let factor = accrual::overdue_interest_factor(self.contract, &rate, from, to);
-                    let interest = crate::rational::money_to_rational(overdue) * factor * multiple;
-                    row.add_penalty_interest(self.contract, interest);
-                }
+        for row in self.rows.iter_mut().filter(|row| is_overdue(row)) {
+            let (overdue, from) = (row.outstanding().principal, row.due_on.max(aged_to));
+            let intervals =
+                [(from, ordinary_until, &excess_multiple), (from.max(ordinary_until), to, &full_multiple)];
+            for (from, to, multiple) in intervals.into_iter().filter(|(from, to, _)| from < to) {
+                let factor = accrual::overdue_interest_factor(self.contract, &rate, from, to);
+                let interest = crate::rational::money_to_rational(overdue) * factor * multiple;
+                row.add_penalty_interest(self.contract, interest);
             }
         }
     }
