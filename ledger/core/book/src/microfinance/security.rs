@@ -45,7 +45,9 @@ impl Guarantee {
         if debt.is_zero() {
             Money::ZERO
         } else if debt > baseline && behaviour.keeps_security_until_repaid() {
-            let raised = liability.get().saturating_mul(debt.get()).checked_div(baseline.get());
+            // Rounded up like a falling liability, so that a reversal leaves no less security than there was.
+            let scaled = liability.get().saturating_mul(debt.get());
+            let raised = scaled.saturating_add(baseline.get().saturating_sub(1)).checked_div(baseline.get());
             raised.map_or(liability, Money::new).min(self.amount - self.paid_by_guarantor)
         } else {
             liability - pro_rata(liability, (baseline - debt).clamp_to_non_negative(), baseline)
