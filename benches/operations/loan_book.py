@@ -21,7 +21,9 @@ amortisation = "equal_principal"
 interest_accrual = "per_period"
 day_count = "30/360"
 """
-COLUMNS = "id,account,paid_out_on,principal,periods,annual_rate,outstanding_principal,overdue_principal,overdue_interest,overdue_since"
+COLUMNS = (
+    "id,account,paid_out_on,principal,periods,annual_rate,outstanding_principal,overdue_principal,overdue_interest,overdue_since"
+)
 MAPPING = """records = "loans"
 namespace = "old"
 ledger = 156

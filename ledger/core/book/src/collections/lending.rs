@@ -171,7 +171,7 @@ pub(super) fn takings_performance(loan: &TakingsLoan, as_of: Day) -> LoanPerform
     let days_before = |days| as_of.plus_days(i64::from(days).saturating_neg());
     LoanPerformance {
         portfolio_status,
-        first_drawn_on: Some(loan.disbursed_on).filter(|_| !loan.amendments.is_cancelled),
+        first_drawn_on: (!loan.amendments.is_cancelled).then_some(loan.disbursed_on),
         drawn: loan.agreed().principal,
         principal: loan.principal_before_write_off(),
         overdue_since: days_before(days).filter(|_| days > 0),

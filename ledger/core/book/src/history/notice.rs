@@ -106,7 +106,7 @@ impl Book {
                 }
             }
             None if before.is_some() && !has_left => {
-                self.record_notice(ids, LoanNoticeKind::Settled, Money::ZERO, timestamp)
+                self.record_notice(ids, LoanNoticeKind::Settled, Money::ZERO, timestamp);
             }
             Some(_) | None => {}
         }
