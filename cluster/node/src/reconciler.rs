@@ -303,11 +303,7 @@ impl ReconcilerRound<'_> {
         desired: &[u64],
         learners: &[u64],
     ) -> bool {
-        let status = match self.send_membership_request(group, MembershipRequest::Status).await {
-            Ok(response) => peer_request::decode_message::<wire::RaftGroupStatus>(response),
-            Err(error) => Err(error),
-        };
-        let status = match status {
+        let status = match self.read_group_status(group, desired).await {
             Ok(status) => status,
             Err(error) => {
                 self.pending_steps.push(format!("{group}: {error}"));
@@ -356,7 +352,7 @@ impl ReconcilerRound<'_> {
         let mut description = description;
         if let Some(request) = request {
             // A change in progress rejects the next one, so the next round retries.
-            match self.send_membership_request(group, request).await {
+            match self.send_membership_request(group, Some(NodeId(status.leader)), request).await {
                 Ok(_done) => {
                     tracing::info!(words = %description, "membership");
                     self.has_advanced = true;
@@ -454,16 +450,37 @@ impl ReconcilerRound<'_> {
         promoted.or_else(|| unresponsive.first().filter(|_| lacks_quorum)).copied()
     }
 
+    /// Returns a group's status. If its voters must change, the status is from a leader that a quorum has confirmed: after a
+    /// recovery, a surviving leader of the old log still responds. The confirmation would wake an idle group.
+    async fn read_group_status(
+        &self,
+        group: GroupId,
+        desired: &[u64],
+    ) -> Result<wire::RaftGroupStatus, ServeError> {
+        let response = self.send_membership_request(group, None, MembershipRequest::Status).await?;
+        let status: wire::RaftGroupStatus = peer_request::decode_message(response)?;
+        if group == GroupId::DIRECTORY || sorted_ids(&status.voters) == sorted_ids(desired) {
+            return Ok(status);
+        }
+        let deadline = Instant::now() + STEP_TIMEOUT;
+        let leader = self.router.request_from_leader(group, &PeerRequest::ReadIndex, deadline).await?.leader;
+        peer_request::decode_message(
+            self.send_membership_request(group, Some(leader), MembershipRequest::Status).await?,
+        )
+    }
+
     async fn send_membership_request(
         &self,
         group: GroupId,
+        leader: Option<NodeId>,
         request: MembershipRequest,
     ) -> Result<Bytes, ServeError> {
         if group == GroupId::DIRECTORY {
             let directory = self.router.directory_group().ok_or(ServeError::NotLeader(None))?;
             return membership::serve_membership_request(&directory, request).await;
         }
-        self.request_from_leader(group, &PeerRequest::Membership(request)).await
+        let (request, deadline) = (PeerRequest::Membership(request), Instant::now() + STEP_TIMEOUT);
+        Ok(self.router.request_with_leader_hint(leader, group, &request, deadline).await?.bytes)
     }
 
     async fn request_from_leader(&self, group: GroupId, request: &PeerRequest) -> Result<Bytes, ServeError> {

@@ -254,7 +254,7 @@ impl ReconcilerRound<'_> {
             tracing::info!(shard = group, from, to, reason = reason.name(), "balancer move started");
             if reason == MovePurpose::BalanceLeaderCounts {
                 let request = MembershipRequest::TransferLeadership(wire::NodeIds { ids: vec![to] });
-                if let Err(error) = self.send_membership_request(GroupId(group), request).await {
+                if let Err(error) = self.send_membership_request(GroupId(group), None, request).await {
                     tracing::warn!(shard = group, to, fault = %error, "leadership transfer failed");
                 }
             } else {
