@@ -6,12 +6,13 @@
 
 use super::ClearingAccountIndex;
 use crate::books::ShardLedger;
+use crate::cross_shard_transfer::table::CrossShardStage;
 use crate::tally::clearing_account_shards;
 use fen_api::{records, wire};
-use fen_book::clearing::is_clearing;
-use fen_book::{Transfer, TransferFlags, TransferId};
+use fen_book::clearing::{Step, is_clearing, step_id};
+use fen_book::{AccountId, Transfer, TransferFlags, TransferId};
 use fen_raft::GroupId;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 
 /// The clearing accounts whose sides disagree, with the amount sent by one and the amount received by the
@@ -46,8 +47,8 @@ pub fn match_steps_to_records<'a>(
     applied_steps
 }
 
-/// Returns the clearing accounts between two shards that do not balance in their ledgers.
-pub fn find_imbalances_between(ledgers: [&ShardLedger; 2]) -> io::Result<ClearingImbalances> {
+/// Returns whether two shards' ledgers agree on what is posted and reserved between them.
+pub fn agree_on_clearing(ledgers: [&ShardLedger; 2]) -> io::Result<bool> {
     let mut cuts = ConsistentCutsByShard::new();
     for ledger in ledgers {
         let mut index = ClearingAccountIndex::default();
@@ -62,10 +63,39 @@ pub fn find_imbalances_between(ledgers: [&ShardLedger; 2]) -> io::Result<Clearin
         }
     }
     let applied = match_steps_to_records(cuts.iter_mut().map(|(_, cut)| cut), &step_records);
-    let mut imbalances = find_imbalances(&cuts, &applied);
-    let (one, other) = (ledgers[0].number(), ledgers[1].number());
-    imbalances.retain(|account, _| [(one, other), (other, one)].contains(&clearing_account_shards(*account)));
-    Ok(imbalances)
+    let [one, other] = ledgers;
+    let pairs = [(one.number(), other.number()), (other.number(), one.number())];
+    let is_between = |account: u128| pairs.contains(&clearing_account_shards(account));
+    Ok(!find_imbalances(&cuts, &applied).into_keys().any(is_between)
+        && agree_on_reservations(one, other)?
+        && agree_on_reservations(other, one)?)
+}
+
+/// Returns whether the target has the legs of the source's open reservations, and no other pending leg from it.
+fn agree_on_reservations(source: &ShardLedger, target: &ShardLedger) -> io::Result<bool> {
+    let (pair, pendings) = ((source.number(), target.number()), target.shard().book().pendings());
+    let mut legs = BTreeSet::new();
+    for open in source.cross_shard_transfers().by_id() {
+        if !open.is_reservation() || (open.source_shard(source.number()), open.target_shard) != pair {
+            continue;
+        }
+        let leg = step_id(open.transfer.id, Step::Leg);
+        let agrees = match open.stage() {
+            CrossShardStage::AwaitingTargetDecision => true,
+            CrossShardStage::ReservedOnBothShards => pendings.get(leg).is_some(),
+            CrossShardStage::Posting | CrossShardStage::Voiding => {
+                target.shard().find_record(leg).map_err(io::Error::other)?.is_some()
+            }
+        };
+        if !agrees {
+            return Ok(false);
+        }
+        legs.insert(leg);
+    }
+    let is_from_source =
+        |account: AccountId| is_clearing(account) && clearing_account_shards(account.get()) == pair;
+    let mut owned = pendings.by_age().into_iter().filter(|pending| pendings.owns(pending));
+    Ok(owned.all(|leg| !is_from_source(leg.transfer.debit_account_id) || legs.contains(&leg.transfer.id)))
 }
 
 /// Returns the clearing accounts that do not balance.

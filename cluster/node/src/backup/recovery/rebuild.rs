@@ -4,9 +4,9 @@
 //! read as they survived, so no lost shard gives up an entry because of another. Each lost shard then repeats its steps
 //! (`reconcile.rs`).
 //!
-//! **Invariants.** If a log does not reach back to the end of a lost shard's, the clearing accounts between the two must
-//! balance where it starts. Every ledger must agree with the cluster directory on its customers and grants. Otherwise the
-//! recovery is rejected.
+//! **Invariants.** If a log does not reach back to the end of a lost shard's, the two must agree on their postings and
+//! reservations where it starts. Every ledger must agree with the cluster directory on its customers and grants. Otherwise
+//! the recovery is rejected.
 
 use super::lending::LendingRecovery;
 use super::reconcile::{self, SuspenseAccounts};
@@ -30,7 +30,7 @@ use fen_raft::{
 };
 use fen_shard::books::ShardLedger;
 use fen_shard::shard_dir::ShardDir;
-use fen_shard::snapshot::balance::find_imbalances_between;
+use fen_shard::snapshot::balance::agree_on_clearing;
 use fen_shard::{
     CHECKPOINT_TIME_PAGE, ShardMachine, decode_latest_log_time, read_snapshot_mark, restore_ledger,
 };
@@ -274,7 +274,7 @@ impl Work {
         let (group, sources) = (history.group, &self.sources);
         for (lost, ledger) in self.lost.iter().map(|shard| &shard.history).zip(&self.ledgers) {
             if !history.start.precedes(lost.end.log_time)
-                && !find_imbalances_between([ledger, machine.books()]).map_err(sources.io_error())?.is_empty()
+                && !agree_on_clearing([ledger, machine.books()]).map_err(sources.io_error())?
             {
                 return Err(rejection_error(format!(
                     "shard {} has lost transfers with shard {group} after {}, and no log of shard {group} reaches back \
