@@ -44,6 +44,7 @@ const NEW_LOG_INDEX_GAP: u64 = 1_000_000_000;
 const NEW_LOG_TERM_GAP: u64 = 1_000_000;
 /// Steps are collected from this long before a log ends, in case a new leader's clock was behind. Repeating one is harmless.
 const STEP_COLLECTION_OVERLAP_NS: u64 = 10_000_000_000;
+const FETCH_ATTEMPTS_MAX: u32 = 4;
 const RESTORE_REMEDY: &str = "restore the whole bank to an earlier time instead: ops/runbooks/Recovery.md";
 
 /// The lost groups, ready to be installed.
@@ -80,7 +81,7 @@ struct Work {
 pub(super) async fn rebuild(
     context: &NodeContext,
     sources: &Arc<Sources>,
-    survey: Survey,
+    mut survey: Survey,
     request: &RecoveryRequest,
 ) -> Result<Rebuilt, BackupError> {
     let (recovery, node, directory) = (&context.recovery, context.node_id.0, survey.directory.clone());
@@ -103,7 +104,7 @@ pub(super) async fn rebuild(
     work = recovery.run_blocking(move || work.replay_lost_shards().map(|()| work)).await?;
     for group in healthy {
         recovery.report_step(format!("reading the log of shard {group}"));
-        let replica = fetch_replica(context, sources, &survey, group).await?;
+        let replica = fetch_healthy_replica(context, sources, &mut survey, group).await?;
         let is_directory_lost = survey.rebuilt_directory.is_some();
         let read = move || work.read_healthy_shard(group, replica.as_ref(), is_directory_lost).map(|()| work);
         work = recovery.run_blocking(read).await?;
@@ -136,6 +137,22 @@ pub(super) async fn rebuild(
             Ok(Rebuilt { report, request_id, mark, ledgers, change, directory, directory_state })
         })
         .await
+}
+
+/// Like [`fetch_replica`], for a shard whose replicas can have moved since the survey.
+async fn fetch_healthy_replica(
+    context: &NodeContext,
+    sources: &Arc<Sources>,
+    survey: &mut Survey,
+    group: u32,
+) -> Result<Option<ReplicaCopy>, BackupError> {
+    for _ in 1..FETCH_ATTEMPTS_MAX {
+        if let Ok(replica) = fetch_replica(context, sources, survey, group).await {
+            return Ok(replica);
+        }
+        survey.locate_again(context, group).await?;
+    }
+    fetch_replica(context, sources, survey, group).await
 }
 
 /// Copies the log and the checkpoint of a shard's best replica.

@@ -185,6 +185,26 @@ impl Survey {
         })
     }
 
+    /// Asks again which nodes have the replicas of a group that serves. Changes nothing while none of them does.
+    pub(super) async fn locate_again(
+        &mut self,
+        context: &NodeContext,
+        group: u32,
+    ) -> Result<(), BackupError> {
+        sleep(RETRY_INTERVAL).await;
+        let peers = Peers { router: &context.shard_router, directory: &self.directory };
+        let mut latest = peers.survey_all().await.map_err(rejection_error)?;
+        latest.retain(|id, _| self.nodes.contains_key(id));
+        if latest.values().filter_map(|node| node.replicas.get(&group)).any(|replica| replica.is_serving) {
+            for (id, node) in &mut self.nodes {
+                node.replicas.remove(&group);
+                node.replicas
+                    .extend(latest.get_mut(id).and_then(|latest| latest.replicas.remove_entry(&group)));
+            }
+        }
+        Ok(())
+    }
+
     /// Fetches the longest log of a lost group, or the committed log of one that serves.
     pub(super) async fn fetch_log(
         &self,
