@@ -2,6 +2,7 @@
 //! balance on one shard and on several. `docs/concepts/consistency.md` lists the exceptions.
 
 mod approvals;
+mod batch_order;
 mod chains;
 mod cluster_pair;
 mod collections;

@@ -15,7 +15,7 @@ use fen_book::{CreateTransferStatus, TimestampedStatus, TransferId};
 use fen_node::router::ShardRouter;
 use fen_raft::GroupId;
 use fen_shard::coordinator::{self, Shards};
-use fen_shard::transaction::Transaction;
+use fen_shard::transaction::{PlacedTransfer, Transaction};
 use futures_util::future::join_all;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -51,8 +51,19 @@ impl<'a> RoutedShards<'a> {
         let shards = transactions
             .iter()
             .flat_map(|one| one.party().map(|party| party.shard).into_iter().chain([one.decider]));
-        let lost: BTreeSet<GroupId> =
-            shards.map(GroupId).filter(|group| router.fail_fast_limiter().has_outage(*group)).collect();
+        Self::for_shards(router, shards.collect(), deadline).await
+    }
+
+    async fn for_shards(
+        router: &'a ShardRouter,
+        shards: BTreeSet<u32>,
+        deadline: Instant,
+    ) -> Result<Self, ServeError> {
+        let lost: BTreeSet<GroupId> = shards
+            .into_iter()
+            .map(GroupId)
+            .filter(|group| router.fail_fast_limiter().has_outage(*group))
+            .collect();
         router.require_available_shards(lost, deadline).await?;
         Ok(Self::new(router, deadline))
     }
@@ -107,6 +118,25 @@ pub async fn post_loan_events(
 ) -> Result<Vec<TimestampedStatus<LoanStatus>>, ServeError> {
     coordinator::post_loan_events(&RoutedShards::for_transactions(router, events, deadline).await?, events)
         .await
+}
+
+/// See [`coordinator::confirm_rejections`].
+pub async fn confirm_rejections(
+    router: &ShardRouter,
+    rejected: &[(PlacedTransfer, TimestampedStatus<CreateTransferStatus>)],
+    deadline: Instant,
+) -> Result<Vec<Option<TimestampedStatus<CreateTransferStatus>>>, ServeError> {
+    let payee_shards = rejected.iter().map(|(event, _)| event.payee_shard).collect();
+    coordinator::confirm_rejections(
+        &RoutedShards::for_shards(router, payee_shards, deadline).await?,
+        rejected,
+    )
+    .await
+}
+
+/// See [`Shards::pause`].
+pub async fn pause(router: &ShardRouter, earlier_pauses: u32, deadline: Instant) -> bool {
+    RoutedShards::new(router, deadline).pause(earlier_pauses).await
 }
 
 /// Runs until the node stops.

@@ -155,7 +155,7 @@ fn merge_with_payee_leg(record: &Transfer, leg: &Transfer) -> Transfer {
 }
 
 /// Submits a batch that contains cross-shard transfers to its source shard (the `out` step), and returns the
-/// results in the client format.
+/// results. They are final or tentative.
 pub(super) async fn submit_cross_shard(
     router: &ShardRouter,
     source: GroupId,
@@ -187,12 +187,11 @@ pub(super) async fn submit_cross_shard(
     let mut duplicate_results = results_of_duplicates(router, &requested, deadline).await?.into_iter();
     let mut packed = BytesMut::with_capacity(response_bytes.len());
     for (result, finality) in results {
-        let result = if finality == EventDisposition::AlreadyDecided {
-            duplicate_results.next().ok_or_else(malformed_response)?
+        if finality == EventDisposition::AlreadyDecided {
+            records::pack_result(&mut packed, duplicate_results.next().ok_or_else(malformed_response)?);
         } else {
-            result
-        };
-        records::pack_result(&mut packed, result);
+            steps::put_result(&mut packed, result, finality);
+        }
     }
     Ok(packed.freeze())
 }

@@ -5,6 +5,7 @@ mod chains;
 mod merging;
 mod retries;
 mod reversals;
+mod rounds;
 
 pub(super) use merging::TransferMerger;
 
@@ -149,7 +150,7 @@ impl Gateway {
             _several => {
                 let batch = self.route_transfers(&directory, &records, call).await?;
                 match chains::plan_transactions(&directory, &records, &batch.split) {
-                    None => self.submit_routed_transfers(batch, call).await?,
+                    None => self.submit_in_rounds(&directory, batch, call).await?,
                     Some(runs) => {
                         Box::pin(self.submit_with_transactions(&directory, batch, runs, call)).await?
                     }
@@ -180,7 +181,7 @@ impl Gateway {
         Ok(RoutedTransfers { records, routes, split })
     }
 
-    /// Submits each shard's part of a batch, and returns the packed results. Chains that span shards are rejected.
+    /// Submits each shard's part of a batch once, and returns the packed results, of which some may be open.
     async fn submit_routed_transfers(
         &self,
         batch: RoutedTransfers<'_>,
@@ -188,6 +189,7 @@ impl Gateway {
     ) -> Result<Bytes, ServeError> {
         let RoutedTransfers { records, routes, mut split } = batch;
         self.mark_reversed_reservations(&mut split.sub_batches_by_shard, call).await?;
+        rounds::mark_followers(&mut split.sub_batches_by_shard);
         let existing = self.look_up_unrouted_transfers(&split, call).await?;
         let mut responses =
             self.submit_sub_batches(kind::CREATE_TRANSFERS, split.sub_batches_by_shard, call).await?;

@@ -29,6 +29,7 @@ mod target;
 mod tests;
 mod time;
 mod transactions;
+mod waiting;
 
 pub(crate) use amount_limit::CROSS_SHARD_AMOUNT_MAX;
 pub use customers::CustomerRecordsView;
@@ -358,7 +359,7 @@ impl ShardLedger {
             }
             ShardCommand::RecoveredReservation => {
                 let (command, facts) =
-                    (LedgerCommand::CrossShard(CrossShardStep::Reserve), CrossShardFacts::default());
+                    (LedgerCommand::CrossShard(CrossShardStep::RepeatReserve), CrossShardFacts::default());
                 self.apply_admitted_command(proposed_time_ns, command, kind::RESERVE_ON_SOURCE, body, &facts)
             }
             ShardCommand::RecoveredAccounts => {
@@ -455,11 +456,20 @@ impl ShardLedger {
         body: &[u8],
     ) -> io::Result<Bytes> {
         match step {
-            CrossShardStep::Reserve => self.apply_outgoing_transfers(
-                proposed_time_ns,
-                steps::borrow_aligned_records(body).map_err(invalid_entry_error)?,
-                CrossShardFlags::Trusted,
-            ),
+            CrossShardStep::Reserve => {
+                let (events, follows) =
+                    self.take_marks(steps::borrow_aligned_records(body).map_err(invalid_entry_error)?);
+                self.apply_outgoing_transfers(
+                    proposed_time_ns,
+                    &events,
+                    follows.as_deref(),
+                    CrossShardFlags::Trusted,
+                )
+            }
+            CrossShardStep::RepeatReserve => {
+                let events = steps::borrow_aligned_records(body).map_err(invalid_entry_error)?;
+                self.apply_outgoing_transfers(proposed_time_ns, events, None, CrossShardFlags::Trusted)
+            }
             CrossShardStep::ApplyLeg => {
                 let (pair, legs) = steps::decode_step(body).map_err(invalid_entry_error)?;
                 self.apply_incoming_transfers(
@@ -504,6 +514,7 @@ impl ShardLedger {
             kind::CREATE_TRANSFERS if self.may_resolve_cross_shard(body)? => self.apply_outgoing_transfers(
                 proposed_time_ns,
                 steps::borrow_aligned_records(body).map_err(invalid_entry_error)?,
+                None,
                 CrossShardFlags::Untrusted,
             ),
             kind::CREATE_TRANSFERS_WITH_BALANCES | kind::END_CHAINS
@@ -516,7 +527,15 @@ impl ShardLedger {
             }
             _other => {
                 let command = Command::decode_log_entry(number, body).map_err(invalid_entry_error)?;
-                Ok(replies::encode_reply(&self.apply_with_facts(proposed_time_ns, &command, facts)?))
+                let reply = if let Command::CreateTransfers(events) = command
+                    && self.storage.book().has_undecided_amounts()
+                    && self.may_wait(events)
+                {
+                    self.post_local_transfers(proposed_time_ns, events)?
+                } else {
+                    self.apply_with_facts(proposed_time_ns, &command, facts)?
+                };
+                Ok(replies::encode_reply(&reply))
             }
         }
     }

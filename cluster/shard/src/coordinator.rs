@@ -4,12 +4,14 @@ use crate::books::CROSS_SHARD_AMOUNT_MAX;
 use crate::caller::Caller;
 use crate::kind;
 use crate::transaction::order::independent_prefix;
-use crate::transaction::{Rejection, Step, TRANSACTION_EVENTS_MAX, Transaction, Verdict, View};
+use crate::transaction::{
+    PlacedTransfer, Rejection, Step, TRANSACTION_EVENTS_MAX, Transaction, Verdict, View,
+};
 use bytes::Bytes;
 use fen_base::entry_batch::PackedCommand;
 use fen_base::error::{ServeError, malformed_response};
 use fen_book::clearing::{self, step_id};
-use fen_book::home::Slot;
+use fen_book::home::{Slot, home};
 use fen_book::loan::status::LoanStatus;
 use fen_book::{
     Amount, CreateTransferStatus as Status, Timestamp, TimestampedStatus, Transfer, TransferFlags,
@@ -116,6 +118,28 @@ async fn post_together<S>(
     }
 }
 
+/// Completes transfers that their payers' shards have [rejected tentatively](crate::batch_order): finds the status of one book,
+/// and consumes the id. Returns `None` for a transfer that must be submitted again.
+pub async fn confirm_rejections(
+    shards: &impl Shards,
+    rejected: &[(PlacedTransfer, TimestampedStatus<Status>)],
+) -> Result<Vec<Option<TimestampedStatus<Status>>>, ServeError> {
+    let mut outcomes = Vec::with_capacity(rejected.len());
+    for chunk in rejected.chunks(TRANSACTION_EVENTS_MAX) {
+        let nonce = shards.nonce();
+        let mut attempts: Vec<_> =
+            chunk.iter().map(|(event, outcome)| Attempt::rejected(*event, *outcome, nonce)).collect();
+        finish(shards, &mut attempts).await;
+        for attempt in &attempts {
+            outcomes.push(match attempt.chain_outcomes() {
+                Err(ServeError::Busy) => None,
+                result => result?.and_then(|mut outcomes| outcomes.pop()),
+            });
+        }
+    }
+    Ok(outcomes)
+}
+
 /// Resolves claims that a coordinator may have left on a shard. Those whose decider does not respond stay open.
 pub async fn resolve_claims(shards: &impl Shards, shard: u32, claims: Vec<Transaction>) {
     let mut claims = claims.into_iter().peekable();
@@ -204,6 +228,41 @@ impl Attempt {
         Self { transaction, next_steps, verdicts, first_error: None, is_in_doubt: false, conclusion }
     }
 
+    /// Creates the attempt whose first round was the rejection of a customer's transfer by its payer's shard.
+    fn rejected(mut event: PlacedTransfer, outcome: TimestampedStatus<Status>, nonce: u128) -> Self {
+        let Transfer { debit_account_id, credit_account_id, flags, .. } = event.transfer;
+        let decider_slot = home(credit_account_id)
+            .slot()
+            .or(home(debit_account_id).slot())
+            .expect("the transfer has a customer");
+        event.transfer.flags = flags.without(TransferFlags::LINKED);
+        // No check that is still to be made depends on the code.
+        event.set_payee_code(0);
+        let (decider, events) = (event.payee_shard, vec![event]);
+        let mut attempt =
+            Self::new(Transaction { attempt: TransferId::ZERO, decider, decider_slot, events, loan: None });
+        attempt.name(nonce);
+        let (status, timestamp) = (outcome.status.number(), outcome.timestamp.get());
+        attempt.verdicts.insert(
+            event.payer_shard,
+            Ok(Verdict::Rejected(Rejection { event: 0, status, timestamp, account_ledger: 0 })),
+        );
+        if event.is_cross_shard() {
+            attempt.next_steps.insert(decider, Step::Check);
+            if outcome.status == Status::AccountsMustHaveTheSameLedger {
+                // Only a check reports the payer's ledger.
+                attempt.next_steps.insert(event.payer_shard, Step::Check);
+            }
+        }
+        attempt
+    }
+
+    fn name(&mut self, nonce: u128) {
+        let outcome_id = |id| step_id(id, clearing::Step::Outcome);
+        self.transaction.attempt =
+            outcome_id(TransferId::new(outcome_id(self.transaction.first_id()).get() ^ nonce));
+    }
+
     /// Prepares the round that precedes the first if a loan event has a party, whose shard must know what to claim.
     fn ask_for_legs(&mut self) {
         if self.transaction.party().is_some() {
@@ -214,8 +273,8 @@ impl Attempt {
 
     /// Names the attempt, and prepares its first round unless there is an error. A transaction on one shard needs no other.
     fn start(&mut self, nonce: u128, error: Option<ServeError>) {
-        let (transaction, outcome_id) = (&mut self.transaction, |id| step_id(id, clearing::Step::Outcome));
-        transaction.attempt = outcome_id(TransferId::new(outcome_id(transaction.first_id()).get() ^ nonce));
+        self.name(nonce);
+        let transaction = &self.transaction;
         let mut participants = transaction.participants();
         let step = if participants.len() == 1 { Step::Decide } else { Step::Claim };
         participants

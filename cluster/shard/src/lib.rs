@@ -8,6 +8,7 @@
 //! | [`kind`] | the numbers of the commands in the log |
 //! | [`cross_shard_transfer`] | the steps of a cross-shard transfer |
 //! | [`transaction`], [`coordinator`] | claim, decide, resolve: a linked chain on several shards |
+//! | [`batch_order`] | the order of a batch whose events start on several shards |
 //! | `customer_records` | names, addresses and payment texts, as ciphertext |
 //! | [`skipped`] | commands that fail an assertion, and how replicas agree to skip them |
 //! | `new_ids` | ids of loans, receivables and decisions that the leader is about to accept |
@@ -21,6 +22,7 @@
 //! | `snapshot`, [`shard_dir`](mod@shard_dir) | ledger copies for backups and new replicas; the ledger's on-disk location |
 
 mod audit_cache;
+pub mod batch_order;
 pub mod books;
 pub mod caller;
 mod carried_reservation_cache;

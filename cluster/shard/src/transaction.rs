@@ -49,7 +49,7 @@ pub(crate) const BALANCING_FLAGS: TransferFlags =
     TransferFlags::BALANCING_DEBIT.with(TransferFlags::BALANCING_CREDIT);
 pub(crate) const CLOSING_FLAGS: TransferFlags =
     TransferFlags::CLOSING_DEBIT.with(TransferFlags::CLOSING_CREDIT);
-const RESOLVING_FLAGS: TransferFlags =
+pub(crate) const RESOLVING_FLAGS: TransferFlags =
     TransferFlags::POST_PENDING_TRANSFER.with(TransferFlags::VOID_PENDING_TRANSFER);
 
 /// An event of a chain with the shards of its accounts.

@@ -1,8 +1,7 @@
 //! Random requests on one shard and on two to four. `FEN_SHARDING_SEEDS` sets the number of seeds.
 //!
-//! The requests avoid the documented exceptions: ids are unique, the events of a batch without chains share no
-//! account, an account that gets closed has no cross-shard reservation, and a single payment that both sides would
-//! reject may get either status.
+//! The requests avoid the documented exceptions: ids are unique, a batch without chains credits no customer after
+//! debiting them, and an account that gets closed has no cross-shard reservation.
 
 use super::cluster_pair::{Request, SingleAndShardedClusters, linked, post_of_reservation, reserve};
 use crate::test_cluster::{BANK, customer, pay};
@@ -79,10 +78,35 @@ impl RandomRequestGenerator {
         ]
     }
 
+    /// Returns a batch in which customers pass money on to those after them, to the bank and to missing accounts.
+    fn cascade(&mut self) -> Vec<Transfer> {
+        let (customers, mut events) = (self.customers(), Vec::new());
+        for (position, payer) in customers.iter().enumerate() {
+            for _payment in 0..self.below(4) {
+                let later = &customers[position + 1..];
+                let payee = match self.below(8) {
+                    0 => AccountId::new(customers[self.index(customers.len())].get() + 1),
+                    1 => BANK,
+                    _ if later.is_empty() => BANK,
+                    _ => later[self.index(later.len())],
+                };
+                let flags =
+                    if self.below(6) == 0 { TransferFlags::BALANCING_DEBIT } else { TransferFlags::NONE };
+                events.push(Transfer { flags, ..pay(self.id(), *payer, payee, 2 * self.amount()) });
+                if self.below(12) == 0 {
+                    events.extend(events.last().copied());
+                }
+            }
+        }
+        events
+    }
+
     fn transfers(&mut self) -> Vec<Transfer> {
         let customers = self.customers();
         let (payer, payee, amount) = (customers[0], customers[1], self.amount());
-        match self.below(15) {
+        match self.below(19) {
+            15..=17 => self.cascade(),
+            18 => customers.iter().map(|customer| pay(self.id(), BANK, *customer, amount)).collect(),
             0..=2 => {
                 let id = self.future_reservation_ids.pop().unwrap_or_else(|| self.id());
                 let mut open =
@@ -135,11 +159,6 @@ impl RandomRequestGenerator {
     }
 }
 
-/// Returns whether the statuses agree, given that a cross-shard payment is checked on the payer's side first.
-fn statuses_are_equivalent(single: &str, sharded: &str) -> bool {
-    single == sharded || (single == "credit_account_already_closed" && sharded.starts_with("exceeds_"))
-}
-
 async fn run(seed: u64) {
     let shards = 2 + u32::try_from(seed % 3).unwrap();
     let customers: Vec<AccountId> = (1..=CUSTOMERS).map(customer).collect();
@@ -160,10 +179,7 @@ async fn run(seed: u64) {
         let request = generator.request();
         let single = clusters.single_shard_cluster.send(&request).await.unwrap();
         let sharded = clusters.sharded_cluster.send(&request).await.unwrap();
-        assert!(
-            single.iter().zip(&sharded).all(|(single, sharded)| statuses_are_equivalent(single, sharded)),
-            "seed {seed}, step {step}: {single:?} on one shard, {sharded:?} on {shards}: {request:?}"
-        );
+        assert_eq!(sharded, single, "seed {seed}, step {step}, {shards} shards: {request:?}");
     }
     clusters.finish().await;
 }

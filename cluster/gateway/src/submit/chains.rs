@@ -111,7 +111,7 @@ impl Gateway {
                 Run::Ordinary(events) => {
                     let records = &batch.records[events.start * RECORD_BYTES..events.end * RECORD_BYTES];
                     let part = self.route_transfers(directory, records, call).await?;
-                    results.extend_from_slice(&self.submit_routed_transfers(part, call).await?);
+                    results.extend_from_slice(&self.submit_in_rounds(directory, part, call).await?);
                 }
             }
         }

@@ -23,7 +23,7 @@ use fen_book::{
 };
 use fen_raft::GroupId;
 use fen_shard::cross_shard_transfer::steps::{
-    CROSS_SHARD_FLAG, LEDGER_INITIATED_FLAG, mark_cross_shard, mark_ledger_initiated,
+    CROSS_SHARD_FLAG, FOLLOWS_FLAG, LEDGER_INITIATED_FLAG, mark_cross_shard, mark_ledger_initiated,
 };
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -394,9 +394,9 @@ impl SplitTransferBatch {
         }
         for event in chain {
             let (transfer, route) = &event_indexes[event];
-            // Clients may not set the flags for cross-shard and ledger-ordered transfers. Replace them with
+            // Clients may not set the flags that the cluster uses on the way to a shard. Replace them with
             // another unknown bit, so that the book rejects the transfer.
-            let internal_flags = CROSS_SHARD_FLAG.with(LEDGER_INITIATED_FLAG);
+            let internal_flags = CROSS_SHARD_FLAG.with(LEDGER_INITIATED_FLAG).with(FOLLOWS_FLAG);
             let has_internal_flags = transfer.flags.intersects(internal_flags);
             let invalid_flag = TransferFlags::from_bits(1 << 12);
             let sanitised =

@@ -51,6 +51,8 @@ pub(crate) enum LedgerCommand {
 #[derive(Clone, Copy)]
 pub(crate) enum CrossShardStep {
     Reserve,
+    /// Like `Reserve`, for a step that a lost shard had taken, and that cannot wait.
+    RepeatReserve,
     ApplyLeg,
     AbandonLeg,
     Decide,

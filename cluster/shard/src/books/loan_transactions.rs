@@ -1,5 +1,6 @@
 //! Applies the sides of a [loan event](crate::transaction::loan_event), and decides which loan events must wait for a claim.
 
+use super::waiting::is_spending_limit;
 use super::{ClearingAccounts, ShardLedger};
 use crate::error::ledger_io_error;
 use crate::transaction::loan_event::LoanEvent;
@@ -10,10 +11,7 @@ use fen_book::loan::order::{ALL_AMOUNTS_DUE, LoanOperation};
 use fen_book::loan::status::LoanStatus;
 use fen_book::remote_account::{AccountStanding, LoanSideResult, RemoteAccount};
 use fen_book::side::SideAction;
-use fen_book::{
-    AccountId, Amount, Command, CreateTransferStatus as Status, CrossShardFacts, Transfer, TransferFlags,
-    TransferId,
-};
+use fen_book::{AccountId, Amount, Command, CrossShardFacts, Transfer, TransferFlags, TransferId};
 use std::collections::BTreeMap;
 use std::io;
 
@@ -186,18 +184,4 @@ impl ShardLedger {
         };
         !self.claims.is_empty() && operations.iter().any(must_wait)
     }
-}
-
-/// Returns whether a status results from a limit or a hold that counts the payer's claims.
-pub(super) fn is_spending_limit(status: Status) -> bool {
-    matches!(
-        status,
-        Status::ExceedsCustomerDayMax
-            | Status::ExceedsCustomerYearMax
-            | Status::ExceedsCustomerOwedMax
-            | Status::ExceedsHolds
-            | Status::ExceedsDayMax
-            | Status::ExceedsTotalMax
-            | Status::ExceedsPaymentsMax
-    )
 }

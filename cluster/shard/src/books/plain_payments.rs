@@ -24,15 +24,17 @@ impl ShardLedger {
         &mut self,
         proposal: u64,
         events: &[Transfer],
+        follows: Option<&[bool]>,
     ) -> io::Result<Option<Bytes>> {
         let Some((records, clearing)) = self.plan_plain_payments(events) else { return Ok(None) };
         self.open_missing_clearing_accounts(proposal, &clearing)?;
         let facts = CrossShardFacts { allows_steps: true, ..CrossShardFacts::default() };
-        let outcomes = self.post_transfers(proposal, &records, &facts)?;
+        let (outcomes, open) = self.post_unless_waiting(proposal, &records, follows, &facts)?;
         let caller = self.cross_shard_transfers.initiators_mut().intern(&self.current_caller.name);
         let mut response = BytesMut::with_capacity(events.len() * RESULT_BYTES);
-        for (event, outcome) in events.iter().zip(outcomes) {
+        for (index, (event, outcome)) in events.iter().zip(outcomes).enumerate() {
             let (outcome, disposition) = match plain_target_of(event) {
+                _ if open.tentative.contains(&index) => (outcome, EventDisposition::Tentative),
                 None => (outcome, EventDisposition::Final),
                 Some(target) if outcome.status == Status::Created => {
                     self.cross_shard_transfers.insert_payment(event, outcome.timestamp, (target, caller));

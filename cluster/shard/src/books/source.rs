@@ -1,6 +1,7 @@
 //! The source shard's first step of a cross-shard transfer: it reserves the amount, or applies a client's post or
 //! void of such a reservation. `settlement.rs` applies the target shard's decision. See `cross_shard_transfer.rs`.
 
+use super::waiting::OpenEvents;
 use super::{ClearingAccounts, POST_OR_VOID_FLAGS, ShardLedger, invalid_entry_error};
 use crate::cross_shard_transfer::steps::{self, EventDisposition};
 use crate::cross_shard_transfer::table::{CrossShardStage, CrossShardTransfer};
@@ -46,15 +47,17 @@ pub(super) enum CrossShardFlags {
 }
 
 impl ShardLedger {
-    /// Source shard: reserves the cross-shard transfers and posts the rest, in batch order.
+    /// Source shard: reserves the cross-shard transfers and posts the rest, in batch order. With `marks`, events may
+    /// stay open (`waiting.rs`).
     pub(super) fn apply_outgoing_transfers(
         &mut self,
         proposal: u64,
         events: &[Transfer],
+        marks: Option<&[bool]>,
         trust: CrossShardFlags,
     ) -> io::Result<Bytes> {
         if trust == CrossShardFlags::Trusted
-            && let Some(response) = self.try_reserve_plain_payments(proposal, events)?
+            && let Some(response) = self.try_reserve_plain_payments(proposal, events, marks)?
         {
             return Ok(response);
         }
@@ -128,8 +131,9 @@ impl ShardLedger {
             posts_to_closed_payees: if has_client_posts { closed_payees } else { BTreeSet::new() },
             ..CrossShardFacts::default()
         };
-        let outcomes = self.post_transfers(proposal, &records, &facts)?;
-        self.record_outgoing_results(events, &steps, records.iter().zip(outcomes))
+        let follows = marks.map(|marks| marks_of_records(events, &steps, marks));
+        let (outcomes, open) = self.post_unless_waiting(proposal, &records, follows.as_deref(), &facts)?;
+        self.record_outgoing_results(events, &steps, records.iter().zip(outcomes), &open)
     }
 
     /// Marks the reversals of posted cross-shard reservations with the local records that the book compares them to.
@@ -216,8 +220,10 @@ impl ShardLedger {
         &mut self,
         events: &[Transfer],
         steps: &[SourceShardAction],
-        mut outcomes: impl Iterator<Item = (&'a Transfer, TimestampedStatus<Status>)>,
+        outcomes: impl Iterator<Item = (&'a Transfer, TimestampedStatus<Status>)>,
+        open: &OpenEvents,
     ) -> io::Result<Bytes> {
+        let mut outcomes = outcomes.enumerate();
         let mut response = BytesMut::with_capacity(events.len() * records::RESULT_BYTES);
         let caller = self.cross_shard_transfers.initiators_mut().intern(&self.current_caller.name);
         for (step, event) in steps.iter().zip(events) {
@@ -225,9 +231,18 @@ impl ShardLedger {
                 timestamp: self.storage.book().clock(),
                 status: Status::PendingTransferNotFound,
             };
-            let mut next =
-                || outcomes.next().ok_or_else(|| invalid_entry_error("every event must have an outcome"));
+            let mut is_tentative = false;
+            let mut next = || {
+                let (index, outcome) =
+                    outcomes.next().ok_or_else(|| invalid_entry_error("every event must have an outcome"))?;
+                is_tentative = open.tentative.contains(&index);
+                io::Result::Ok(outcome)
+            };
             let (outcome, state) = match step {
+                SourceShardAction::WaitForInFlightTransfer(pending) if open.has_id(*pending) => (
+                    TimestampedStatus { status: Status::LinkedEventFailed, ..waiting_outcome },
+                    EventDisposition::Final,
+                ),
                 SourceShardAction::WaitForInFlightTransfer(pending)
                     if self.is_awaiting_decision(*pending) =>
                 {
@@ -257,7 +272,11 @@ impl ShardLedger {
                 }
             };
             let result = PackedResult { timestamp: outcome.timestamp, status: outcome.status.number() };
-            steps::put_result(&mut response, result, state);
+            steps::put_result(
+                &mut response,
+                result,
+                if is_tentative { EventDisposition::Tentative } else { state },
+            );
         }
         Ok(response.freeze())
     }
@@ -634,6 +653,28 @@ impl ShardLedger {
         };
         Ok(replies::encode_reply(&reply))
     }
+}
+
+/// Returns the marks of the events that have a record for the book. Besides the gateway's, an event gets one if it follows a
+/// post or void that waits, or its payer's reservation on another shard.
+fn marks_of_records(events: &[Transfer], actions: &[SourceShardAction], marks: &[bool]) -> Vec<bool> {
+    let (mut follows, mut reserving_payers, mut has_waiting_post) = (Vec::new(), BTreeSet::new(), false);
+    for ((event, action), is_marked) in events.iter().zip(actions).zip(marks) {
+        let is_behind = has_waiting_post || reserving_payers.contains(&event.debit_account_id);
+        match action {
+            SourceShardAction::WaitForInFlightTransfer(_) => has_waiting_post = true,
+            SourceShardAction::NeedsPayeeAccountCode | SourceShardAction::Reject(_) => {}
+            SourceShardAction::PostOrVoidReservation => follows.push(*is_marked),
+            SourceShardAction::SameShardTransfer | SourceShardAction::PayToOtherShard(_) => {
+                follows.push(*is_marked || is_behind)
+            }
+            SourceShardAction::ReserveOnBothShards(_) => {
+                reserving_payers.insert(event.debit_account_id);
+                follows.push(*is_marked || is_behind);
+            }
+        }
+    }
+    follows
 }
 
 /// Replaces the flags that only journal records may carry with another unknown flag, which the book rejects

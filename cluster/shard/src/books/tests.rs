@@ -15,7 +15,14 @@ use super::split_command::SplitCommand;
 use super::*;
 use crate::cross_shard_transfer::steps::{EventDisposition, LegEnd};
 use crate::cross_shard_transfer::table::CrossShardStage;
+use crate::coordinator::{Shards, confirm_rejections};
 use crate::kind;
+use crate::transaction::PlacedTransfer;
+use fen_base::entry_batch::PackedCommand;
+use fen_book::TimestampedStatus;
+use fen_book::home::Slot;
+use futures_util::FutureExt as _;
+use std::sync::Mutex;
 use fen_api::records;
 use fen_book::command::kind as book_kind;
 use fen_book::home::{Slots, owning_slot};
@@ -112,6 +119,27 @@ struct TestBank {
     submitted_transfers: BTreeMap<TransferId, Transfer>,
 }
 
+/// A coordinator's access to the shards of a test bank.
+struct BankShards<'a>(Mutex<&'a mut TestBank>);
+
+impl Shards for BankShards<'_> {
+    fn submit(&self, shard: u32, command: PackedCommand) -> impl Future<Output = CommandOutcome> {
+        std::future::ready(self.0.lock().unwrap().try_apply(shard as usize - 1, command.kind, &command.body))
+    }
+
+    fn shard_of_slot(&self, slot: Slot) -> u32 {
+        shard_number(usize::from(moving_slots().has(slot)))
+    }
+
+    fn nonce(&self) -> u128 {
+        1
+    }
+
+    fn pause(&self, _earlier_pauses: u32) -> impl Future<Output = bool> {
+        std::future::ready(false)
+    }
+}
+
 impl TestBank {
     fn new() -> Self {
         let (store, journal) = create_shard_storage(&(Arc::new(MemoryDisk::new()) as Arc<dyn Disk>), "first");
@@ -175,6 +203,12 @@ impl TestBank {
         match state {
             EventDisposition::InFlight if is_cross_shard => decided.get(&event.id).copied().unwrap(),
             EventDisposition::AlreadyDecided => Status::Exists,
+            EventDisposition::Tentative => {
+                let placed = PlacedTransfer::new(event, shard_number(shard), shard_number(payee));
+                let rejected = [(placed, TimestampedStatus { timestamp: result.timestamp, status })];
+                let shards = BankShards(Mutex::new(self));
+                confirm_rejections(&shards, &rejected).now_or_never().unwrap().unwrap()[0].unwrap().status
+            }
             EventDisposition::Final
             | EventDisposition::InFlight
             | EventDisposition::AlreadyInFlight

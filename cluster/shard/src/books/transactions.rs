@@ -1,8 +1,8 @@
 //! Applies the steps of transactions (see `transaction.rs`), and decides which events must wait for a claim.
 
-use super::loan_transactions::is_spending_limit;
+use super::waiting::{is_rejection_in_doubt, is_spending_limit};
 use super::{ClearingAccounts, POST_OR_VOID_FLAGS, ShardLedger, invalid_entry_error};
-use crate::cross_shard_transfer::steps::{self, LEDGER_INITIATED_FLAG};
+use crate::cross_shard_transfer::steps;
 use crate::error::ledger_io_error;
 use crate::kind;
 use crate::transaction::claims::{Claim, Claims, owner_of};
@@ -424,23 +424,16 @@ impl ShardLedger {
         Some(least..=credits.saturating_add(account.credits_pending).saturating_sub(account.debits_posted))
     }
 
-    /// Returns whether the check that has failed might pass once the open claims are resolved.
+    /// Returns whether the check that has failed might pass once other shards have decided.
     fn may_be_caused_by_claim(&self, transaction: &Transaction, rejection: &Rejection) -> bool {
-        let PlacedTransfer { transfer, amount, .. } = transaction.events[rejection.event];
-        let payer = transfer.debit_account_id;
-        match Status::from_number(rejection.status) {
-            Some(Status::ExceedsCredits) if self.claims.concerns(payer) => {
-                let earlier = transaction.events[..rejection.event].iter();
-                let credits = earlier.filter(|event| event.transfer.credit_account_id == payer);
-                let needed = credits.fold(amount, |needed, credit| needed.saturating_sub(credit.amount));
-                self.funds_of(payer).is_some_and(|funds| needed <= *funds.end())
-            }
-            Some(status) if is_spending_limit(status) => self.claims.concerns(payer),
-            Some(Status::ExceedsDebits | Status::ExceedsCustomerBalanceMax) => {
-                self.claims.concerns(transfer.credit_account_id)
-            }
-            Some(_) | None => false,
-        }
+        let Some(status) = Status::from_number(rejection.status) else { return false };
+        let assumed = |event: &PlacedTransfer| Transfer { amount: event.amount, ..event.transfer };
+        let earlier: Vec<Transfer> = transaction.events[..rejection.event].iter().map(assumed).collect();
+        let event = assumed(&transaction.events[rejection.event]);
+        // These limits count all accounts of a customer.
+        (is_spending_limit(status) && self.claims.concerns(event.debit_account_id))
+            || (status == Status::ExceedsCustomerBalanceMax && self.claims.concerns(event.credit_account_id))
+            || is_rejection_in_doubt(self.storage.book(), &earlier, &event, status)
     }
 
     /// Returns whether a debit may need funds that depend on a claim. `debits` sums those of a command by account.
@@ -459,19 +452,18 @@ impl ShardLedger {
         })
     }
 
-    /// Returns whether a command of ordinary transfers or loan events must wait: it names a claimed id, closes a claimed account, or spends
-    /// funds that depend on a claim. Steps from other shards and payments of day-end treat claimed funds as reserved, so
-    /// that a claim for a lost decider does not hold them up.
+    /// Returns whether a whole command must wait: it names a claimed id or closes a claimed account, or its loan events or
+    /// transfers with receipts spend funds that depend on a claim. Other transfers wait one by one (`waiting.rs`).
     pub(super) fn must_wait_for_claims(&self, number: u16, body: &[u8]) -> io::Result<bool> {
         if self.claims.is_empty() {
             return Ok(false);
         }
-        let (events, is_from_client): (&[Transfer], bool) = match number {
+        let events: &[Transfer] = match number {
             kind::CREATE_TRANSFERS | kind::CREATE_TRANSFERS_WITH_BALANCES | kind::RESERVE_ON_SOURCE => {
-                (steps::borrow_aligned_records(body).map_err(invalid_entry_error)?, true)
+                steps::borrow_aligned_records(body).map_err(invalid_entry_error)?
             }
             kind::APPLY_LEG_ON_TARGET | kind::ABANDON_LEG_ON_TARGET => {
-                (steps::decode_step(body).map_err(invalid_entry_error)?.1, false)
+                steps::decode_step(body).map_err(invalid_entry_error)?.1
             }
             kind::LOANS => {
                 let Ok(LoanCommand::Orders(events)) = LoanCommand::decode(body) else { return Ok(false) };
@@ -486,7 +478,7 @@ impl ShardLedger {
         Ok(events.iter().any(|event| {
             let (payer, flags) = (event.debit_account_id, event.flags);
             let may_wait =
-                is_from_client && !flags.intersects(LEDGER_INITIATED_FLAG.with(POST_OR_VOID_FLAGS));
+                number == kind::CREATE_TRANSFERS_WITH_BALANCES && !flags.intersects(POST_OR_VOID_FLAGS);
             (may_wait && self.may_need_claimed_funds(payer, event.amount, &mut debits))
                 || named_ids(event).any(is_claimed)
                 || ((may_wait || flags.intersects(CLOSING_FLAGS)) && self.needs_exact_balance(event))

@@ -36,6 +36,10 @@ pub const CROSS_SHARD_FLAG: TransferFlags = TransferFlags::from_bits(1 << 13);
 /// may not set this flag, and no book sees it.
 pub const LEDGER_INITIATED_FLAG: TransferFlags = TransferFlags::from_bits(1 << 11);
 
+/// Marks an event that follows one of its batch on another shard: see [`crate::batch_order`]. Clients may not set this flag,
+/// and no book sees it.
+pub const FOLLOWS_FLAG: TransferFlags = TransferFlags::from_bits(1 << 14);
+
 /// The timestamp with which the source's leader marks a post whose payee's account is closed. No book sees it.
 /// Since behaviour version 6.
 pub const PAYEE_CLOSED_MARKER: Timestamp = Timestamp::new(u64::MAX);
@@ -185,6 +189,8 @@ pub enum EventDisposition {
     /// transfer has the status `payee_not_allowed`. Since behaviour version 6, all other events of its batch have this
     /// disposition too, with the status `linked_event_failed`.
     NeedsPayeeAccountCode = 6,
+    /// Not executed: the status is that of a rejection which has not consumed the id. See [`crate::batch_order`].
+    Tentative = 7,
 }
 
 /// Appends an event's result.
@@ -206,6 +212,7 @@ pub fn decode_step_results(bytes: &[u8]) -> Option<Vec<(PackedResult, EventDispo
         4 => Some(EventDisposition::RetryAfterDecision),
         5 => Some(EventDisposition::RetryNow),
         6 => Some(EventDisposition::NeedsPayeeAccountCode),
+        7 => Some(EventDisposition::Tentative),
         _unknown => None,
     });
     plain.into_iter().zip(dispositions).map(|(result, disposition)| Some((result, disposition?))).collect()

@@ -143,7 +143,7 @@ fn check_cross_shard_step_decodes(
     let ((source, target), rest) =
         (steps::decode_source_and_target(&command.body), command.body.get(steps::STEP_HEADER_BYTES..));
     let (steps, max) = match step {
-        CrossShardStep::Reserve => {
+        CrossShardStep::Reserve | CrossShardStep::RepeatReserve => {
             let events = steps::iter_unaligned_records::<Transfer>(&command.body)
                 .ok_or(CommandRecordsError::Malformed)?;
             (events.len(), EVENTS_MAX)

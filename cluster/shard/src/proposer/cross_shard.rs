@@ -92,8 +92,8 @@ impl AwaitedOutcomes {
     }
 }
 
-/// Executes a batch of `out` events on the source shard. Every result is final, [`EventDisposition::AlreadyDecided`]
-/// or [`EventDisposition::NeedsPayeeAccountCode`]. With `outages`, the wait for a lost shard can end early, but only after the
+/// Executes a batch of `out` events on the source shard. Every result is final, [`EventDisposition::AlreadyDecided`],
+/// [`EventDisposition::Tentative`] or [`EventDisposition::NeedsPayeeAccountCode`]. With `outages`, the wait for a lost shard can end early, but only after the
 /// batch is applied.
 pub async fn submit_cross_shard(
     proposer: &Proposer,
@@ -244,7 +244,8 @@ async fn submit_and_await_final_results(
                 (
                     EventDisposition::Final
                     | EventDisposition::AlreadyDecided
-                    | EventDisposition::NeedsPayeeAccountCode,
+                    | EventDisposition::NeedsPayeeAccountCode
+                    | EventDisposition::Tentative,
                     _,
                 ) => {
                     final_results[index] = Some((result, disposition));

@@ -12,8 +12,9 @@ use fen_book::reversal::reversed_payment_id;
 use fen_book::{AccountId, LoanNumber, TransferId};
 use std::collections::{BTreeMap, BTreeSet};
 
+/// What two events can have in common.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Subject {
+pub(crate) enum Subject {
     Customer(u128),
     Id(TransferId),
     Loan(LoanNumber),
@@ -27,7 +28,7 @@ enum Use {
     Exclusive,
 }
 
-fn customer_of(account: AccountId) -> Option<Subject> {
+pub(crate) fn customer_of(account: AccountId) -> Option<Subject> {
     (home(account) != Home::Everywhere).then(|| Subject::Customer(customer_id_of(account)))
 }
 

@@ -373,12 +373,10 @@ fn ordinary_payment_waits_only_if_a_claim_decides_its_result() {
     let (cluster, transaction) = (Cluster::new(Vec::new()), payment_with_fee(77));
     assert_eq!(cluster.step(1, Step::Claim, &transaction), Verdict::Passed);
     let submit = |event: Transfer| create_transfers(&mut cluster.lock().ledgers[0], &[event]);
-    assert_eq!(submit(pay(10, 3, 6, 26)), Err(ServeError::Busy));
+    let waits = Ok(vec![Status::LinkedEventFailed]);
+    assert_eq!(submit(pay(10, 3, 6, 26)), waits);
     assert_eq!(submit(pay(1, 6, 0, 1)), Err(ServeError::Busy), "the id is claimed");
-    assert_eq!(
-        submit(Transfer { flags: TransferFlags::BALANCING_DEBIT, ..pay(11, 3, 6, 1) }),
-        Err(ServeError::Busy)
-    );
+    assert_eq!(submit(Transfer { flags: TransferFlags::BALANCING_DEBIT, ..pay(11, 3, 6, 26) }), waits);
     assert_eq!(submit(pay(12, 3, 6, 101)), Ok(vec![Status::ExceedsCredits]));
     assert_eq!(submit(pay(13, 3, 6, 25)), Ok(vec![Status::Created]));
     run(cluster.recover());

@@ -109,7 +109,6 @@ pub const EXPECTED_COVERAGE_POINTS: &[&str] = &[
     "log entries purged",
     "leadership transferred",
     "transfer posted",
-    "in-flight cross-shard funds were not spendable",
     "funds reserved",
     "log blocked on a full disk",
     "power failed during a disk call",

@@ -14,6 +14,7 @@ use crate::context::{CommandContext, CrossShardFacts, PaymentStep};
 use crate::payment::batch::{
     TransferBatch, TransferWithReceiptBatch, has_payment_steps, run, run_payment_steps,
 };
+use crate::payment::order::EventOrder;
 use crate::payment_files::{BatchOperation, BatchReply, BatchStatus};
 use crate::prefetch::Prefetch;
 use crate::quantity::Timestamp;
@@ -39,6 +40,21 @@ impl Book {
         timestamp: Timestamp,
         prefetch: &Prefetch,
         cross_shard: &CrossShardFacts,
+    ) -> Reply {
+        self.apply_with_order(command, timestamp, prefetch, cross_shard, None)
+    }
+
+    /// Like [`Book::apply_with_facts`], but `order` may postpone the events of `create_transfers`.
+    ///
+    /// # Panics
+    /// Panics like [`Book::apply`].
+    pub fn apply_with_order(
+        &mut self,
+        command: &Command<'_>,
+        timestamp: Timestamp,
+        prefetch: &Prefetch,
+        cross_shard: &CrossShardFacts,
+        order: Option<&mut dyn EventOrder>,
     ) -> Reply {
         let context = &CommandContext { prefetch, cross_shard };
         let now = self.begin_command(self.timestamp_count(command), timestamp);
@@ -66,13 +82,13 @@ impl Book {
             Command::CreateTransfers(events)
                 if cross_shard.allows_steps && has_payment_steps(self, events) =>
             {
-                Reply::Transfers(run_payment_steps(self, events, timestamp, context))
+                Reply::Transfers(run_payment_steps(self, events, timestamp, context, order))
             }
-            Command::CreateTransfers(events) => {
-                Reply::Transfers(self.apply_client_transfers::<TransferBatch>(events, timestamp, context))
-            }
+            Command::CreateTransfers(events) => Reply::Transfers(
+                self.apply_client_transfers::<TransferBatch>(events, timestamp, context, order),
+            ),
             Command::CreateTransfersWithBalances(events) => Reply::Receipts(
-                self.apply_client_transfers::<TransferWithReceiptBatch>(events, timestamp, context),
+                self.apply_client_transfers::<TransferWithReceiptBatch>(events, timestamp, context, None),
             ),
             Command::OpenAccounts(events) => {
                 Reply::Openings(run::<AccountOpeningBatch>(self, events, timestamp, context))

@@ -102,6 +102,7 @@ pub use journal::{CHUNK_RECORDS, Chunk, NO_SLOT, OpeningBalance, PartialPost};
 pub use journal::{movement, tail};
 pub use loan::bank_days::BankDays;
 pub use packed::SpillStorage;
+pub use payment::order::EventOrder;
 pub use payment::plan::first_difference;
 pub use payment::{ChainEnd, clearing, condition, mark, pendings, reversal, side};
 pub use prefetch::Prefetch;

@@ -34,9 +34,9 @@ fn payment_is_reserved_in_state_and_recorded_once_per_shard() {
     assert_eq!(record_count(&environment, 1), before[0], "no record is written yet");
     let position = environment.shard_books(1).shard().book().account_with_reservations(anna).unwrap();
     assert_eq!(position.pendings.iter().map(|open| open.id).collect::<Vec<_>>(), [transfer.id]);
-    // Funds in flight cannot be spent, and their id cannot be reused.
+    // A payment that needs the funds in flight waits for their decision, and their id cannot be reused.
     let too_much = sample_transfer(51, anna, customer_account_id(1, 1), 601);
-    assert_eq!(environment.reserve_on_source(1, &[too_much])[0].0, Status::ExceedsCredits);
+    assert_eq!(environment.reserve_on_source(1, &[too_much])[0].0, Status::LinkedEventFailed);
     let other = sample_transfer(50, customer_account_id(1, 1), customer_account_id(1, 2), 1);
     assert_eq!(environment.reserve_on_source(1, &[other])[0].0, Status::ExistsWithDifferentDebitAccountId);
     assert_eq!(environment.shard_books(1).shard().audit().faults, Vec::<String>::new());
@@ -57,6 +57,7 @@ fn payment_is_reserved_in_state_and_recorded_once_per_shard() {
     let (payer, payee) = (account(&environment, 1, anna), account(&environment, 2, bea));
     assert_eq!((payer.debits_pending.get(), payer.debits_posted.get()), (0, 400));
     assert_eq!(payee.credits_posted.get(), 1_400);
+    assert_eq!(environment.reserve_on_source(1, &[too_much]), [(Status::ExceedsCredits, EventDisposition::Final)]);
     assert_eq!(
         environment.reserve_on_source(1, &[steps::mark_cross_shard(&transfer, 2)]),
         [(Status::Exists, EventDisposition::Final)]
@@ -83,11 +84,11 @@ fn rejection_by_payee_shard_is_final_and_moves_nothing() {
     let (anna, missing) = (customer_account_id(1, 0), customer_account_id(2, CUSTOMERS_PER_SHARD + 7));
     let in_dollars = customer_account_id(2, CUSTOMERS_PER_SHARD - 1);
     let cases = [
-        (sample_transfer(60, anna, missing, 10), Status::CreditAccountNotFound, Status::IdAlreadyFailed),
+        (sample_transfer(60, anna, missing, 10), Status::CreditAccountNotFound, (Status::IdAlreadyFailed, EventDisposition::Final)),
         (
             sample_transfer(61, anna, in_dollars, 10),
             Status::AccountsMustHaveTheSameLedger,
-            Status::AccountsMustHaveTheSameLedger,
+            (Status::AccountsMustHaveTheSameLedger, EventDisposition::Tentative),
         ),
     ];
     for (transfer, first, on_retry) in cases {
@@ -95,7 +96,7 @@ fn rejection_by_payee_shard_is_final_and_moves_nothing() {
         assert_eq!(status, first);
         assert_eq!(
             environment.reserve_on_source(1, &[steps::mark_cross_shard(&transfer, 2)]),
-            [(on_retry, EventDisposition::Final)]
+            [on_retry]
         );
         // A late step has no effect, and the target shard repeats its decision.
         let late = environment.apply(1, kind::DECIDE_ON_SOURCE, &decisions);

@@ -3,13 +3,12 @@
 
 use crate::clients::{BANK_ACCOUNT, CNY_LEDGER, ClientHistory, ObservedBalance};
 use crate::oracle::shard_of_account;
-use crate::oracle::trail::{ReconstructedEvent, ReconstructedHistory, SentPayment};
+use crate::oracle::trail::{ReconstructedEvent, ReconstructedHistory};
 use crate::sim_cluster::SimCluster;
 use crate::trace::RunTrace;
 use fen_book::clearing::clearing_account;
 use fen_book::{
-    Account, AccountFlags, AccountId, Code, Command, CreateTransferStatus, LedgerCode, Reply, Timestamp,
-    TransferFlags,
+    Account, AccountFlags, AccountId, Code, Command, LedgerCode, Reply, Timestamp, TransferFlags,
 };
 use fen_model::Model;
 use std::collections::BTreeMap;
@@ -32,8 +31,7 @@ pub fn check_responses(
         let events = trail.events_by_shard.get(&shard).map_or(&[][..], Vec::as_slice);
         check_real_time_order(&sim_cluster.trace, events);
         let (mut model, opened) = initial_model(sim_cluster.highest_shard_number, accounts);
-        let sent = trail.sent_cross_shard_payments.get(&shard).map_or(&[][..], Vec::as_slice);
-        let states = check_shard_against_model(&sim_cluster.trace, &mut model, opened, (events, sent));
+        let states = check_shard_against_model(&sim_cluster.trace, &mut model, opened, events);
         check_reads(sim_cluster, &states, history, shard);
         models.insert(shard, model);
     }
@@ -86,38 +84,6 @@ fn posted_totals(model: &Model, account: AccountId) -> (u128, u128) {
     (balances.debits_posted.get(), balances.credits_posted.get())
 }
 
-/// Returns whether a payer had insufficient funds only because some were in flight to other shards. Such
-/// funds are reserved, and the history does not record when the reservation began.
-fn is_blocked_by_in_flight_funds(model: &Model, event: &ReconstructedEvent, sent: &[SentPayment]) -> bool {
-    let rejected =
-        event.expected_statuses.iter().position(|status| *status == CreateTransferStatus::ExceedsCredits);
-    let (Some(rejected), Some((requested_ms, responded_ms))) = (rejected, event.request_interval_ms) else {
-        return false;
-    };
-    let (before, requested) = (&event.transfers[..rejected], &event.transfers[rejected]);
-    let payer = requested.debit_account_id;
-    let is_in_flight = |sent: &&SentPayment| {
-        sent.payer == payer
-            && sent.request_interval_ms.0 <= responded_ms
-            && sent.request_interval_ms.1 >= requested_ms
-            && sent.posted_at.is_none_or(|posted| posted > event.timestamp)
-    };
-    let in_flight: u128 = sent.iter().filter(is_in_flight).map(|sent| sent.amount).sum();
-    let balances = model.balances(payer);
-    let mut credits = balances.credits_posted.get();
-    let mut debits = balances.debits_posted.get() + balances.debits_pending.get() + requested.amount.get();
-    for transfer in before {
-        if transfer.debit_account_id == payer {
-            debits += transfer.amount.get();
-        }
-        // A pending credit cannot be spent.
-        if transfer.credit_account_id == payer && !transfer.flags.contains(TransferFlags::PENDING) {
-            credits += transfer.amount.get();
-        }
-    }
-    debits <= credits && debits + in_flight > credits
-}
-
 /// Releases the reservations that have expired when an event starts, as applying it would.
 fn expire_reservations_before(model: &mut Model, event: &ReconstructedEvent, timestamp: Timestamp) {
     let start = timestamp.get() - event.transfers.len() as u64;
@@ -128,17 +94,13 @@ fn check_shard_against_model(
     trace: &RunTrace,
     model: &mut Model,
     opened: Timestamp,
-    (events, sent): (&[ReconstructedEvent], &[SentPayment]),
+    events: &[ReconstructedEvent],
 ) -> AccountHistories {
     let mut states = AccountHistories::new();
     for event in events {
         // A rejection marker has no timestamp if it is the shard's first record.
         let timestamp = event.timestamp.max(opened);
         expire_reservations_before(model, event, timestamp);
-        if is_blocked_by_in_flight_funds(model, event, sent) {
-            trace.record_coverage("in-flight cross-shard funds were not spendable");
-            continue;
-        }
         let Reply::Transfers(outcomes) = model.apply(&Command::CreateTransfers(&event.transfers), timestamp)
         else {
             continue;

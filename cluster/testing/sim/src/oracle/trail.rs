@@ -42,27 +42,11 @@ pub struct ReconstructedEvent {
     pub is_stored_as_marker: bool,
 }
 
-/// A payment to another shard. Its amount was reserved from an unrecorded time until the payee's shard
-/// decided.
-#[derive(Clone, Copy, Debug)]
-pub struct SentPayment {
-    /// The payer's account.
-    pub payer: AccountId,
-    /// The amount paid.
-    pub amount: u128,
-    /// The client's request and response times, in virtual milliseconds.
-    pub request_interval_ms: (u64, u64),
-    /// The timestamp of its record, or `None` if it was rejected.
-    pub posted_at: Option<Timestamp>,
-}
-
 /// The reconstructed events. See the module documentation.
 #[derive(Default, Debug)]
 pub struct ReconstructedHistory {
     /// Events by shard, in log order.
     pub events_by_shard: BTreeMap<u32, Vec<ReconstructedEvent>>,
-    /// Cross-shard payments that have one record on the payer's shard and one on the payee's, by the payer's shard.
-    pub sent_cross_shard_payments: BTreeMap<u32, Vec<SentPayment>>,
     /// For each request, the timestamp at which it was posted, if it was.
     pub posted_at_by_request: Vec<Option<Timestamp>>,
 }
@@ -381,16 +365,6 @@ impl HistoryReconstructor<'_> {
                     self.reconstructed_history.posted_at_by_request[first + member] = Some(reported);
                 }
             }
-            let (payer, amount) = (transfer.debit_account_id, transfer.amount.get());
-            let posted_at = self.reconstructed_history.posted_at_by_request[first + member];
-            let sent =
-                self.reconstructed_history.sent_cross_shard_payments.entry(route.shards()[0]).or_default();
-            sent.extend(posted_at.map(|_| SentPayment {
-                payer,
-                amount,
-                request_interval_ms: window,
-                posted_at,
-            }));
         }
         let failed = results.iter().position(|(_, status)| *status != Status::LinkedEventFailed);
         let Some(failed) = failed.filter(|_| is_supported && !is_posted) else { return };
@@ -505,9 +479,12 @@ impl HistoryReconstructor<'_> {
             }
             self.run_trace.record_coverage("cross-shard transfer rejected by the payer's shard");
             if client_status != Status::IdAlreadyFailed {
+                let route = TransferRoute::CrossShard(source, target);
+                let shard = route.rejecting_shard(client_status);
+                let side = Transfer { flags: hold.flags, ..route.side(shard, &requested) };
                 self.add_event(
-                    source,
-                    single_event(client_timestamp, hold, client_status, Some(request_interval_ms)),
+                    shard,
+                    single_event(client_timestamp, side, client_status, Some(request_interval_ms)),
                 );
             }
             return;
@@ -581,8 +558,6 @@ impl HistoryReconstructor<'_> {
             request_interval_ms,
             is_stored_as_marker: false,
         };
-        let (payer, amount) = (requested.debit_account_id, requested.amount.get());
-        let mut sent = SentPayment { payer, amount, request_interval_ms, posted_at: None };
         match (paid.filter(Transfer::is_money_transfer), arrived) {
             (Some(paid), Some(arrived)) if arrived.is_money_transfer() => {
                 if [paid.amount, arrived.amount] != [requested.amount; 2] {
@@ -599,8 +574,7 @@ impl HistoryReconstructor<'_> {
                         &format!("posted, but the client received {client_status}"),
                     );
                 }
-                sent.posted_at = Some(paid.timestamp);
-                self.reconstructed_history.posted_at_by_request[index] = sent.posted_at;
+                self.reconstructed_history.posted_at_by_request[index] = Some(paid.timestamp);
                 self.add_event(
                     source,
                     single_event(paid.timestamp, outgoing, Status::Created, Some(request_interval_ms)),
@@ -612,12 +586,10 @@ impl HistoryReconstructor<'_> {
                 self.run_trace.record_coverage("cross-shard transfer settled");
             }
             (Some(_), _) => {
-                return self
-                    .report_violation(&requested, "the payer was debited, but the payee was not credited");
+                self.report_violation(&requested, "the payer was debited, but the payee was not credited");
             }
             (None, Some(arrived)) if arrived.is_money_transfer() => {
-                return self
-                    .report_violation(&requested, "the payee was credited, but the payer was not debited");
+                self.report_violation(&requested, "the payee was credited, but the payer was not debited");
             }
             (None, Some(marker)) => {
                 let stored_status = u16::try_from(marker.user_data_32).ok().and_then(Status::from_number);
@@ -642,7 +614,7 @@ impl HistoryReconstructor<'_> {
                 }
                 self.run_trace.record_coverage("cross-shard transfer rejected by the payer's shard");
                 if client_status != Status::IdAlreadyFailed {
-                    // In a batch with a chain on several shards, the payee's shard leaves no marker.
+                    // The payee's shard leaves no marker if it has only checked its side.
                     let route = TransferRoute::CrossShard(source, target);
                     let shard = route.rejecting_shard(client_status);
                     let side = route.side(shard, &requested);
@@ -651,10 +623,8 @@ impl HistoryReconstructor<'_> {
                         single_event(client_timestamp, side, client_status, Some(request_interval_ms)),
                     );
                 }
-                return;
             }
         }
-        self.reconstructed_history.sent_cross_shard_payments.entry(source).or_default().push(sent);
     }
 
     /// Traces how both sides of a cross-shard transfer were resolved.

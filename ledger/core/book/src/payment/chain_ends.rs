@@ -87,6 +87,7 @@ impl Book {
             &transfers,
             previous_timestamp.plus(timestamps),
             context,
+            None,
         );
         let failed = CreateTransferStatus::LinkedEventFailed;
         let decisive = outcomes.iter().find(|result| result.status != failed);

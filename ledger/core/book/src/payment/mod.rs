@@ -16,6 +16,7 @@ pub mod condition;
 mod legacy;
 mod look_ahead;
 pub mod mark;
+pub(crate) mod order;
 pub mod pendings;
 pub(crate) mod plan;
 mod post;

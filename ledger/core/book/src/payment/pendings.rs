@@ -329,6 +329,10 @@ impl Pendings {
             .map(|(_, position)| self.table.get(*position))
     }
 
+    pub(crate) fn has_unrecorded(&self) -> bool {
+        self.unrecorded_count != 0
+    }
+
     /// Returns the in-flight payments to other shards, which have no records yet.
     pub fn unrecorded(&self) -> impl Iterator<Item = &Pending> {
         let all = if self.unrecorded_count == 0 { 0 } else { self.table.len() };

@@ -127,4 +127,6 @@ rules! {
     reserves_consents_for_all_ledgers since V7;
     /// A loan event debits or credits an account on another shard in a transaction, instead of queueing a refund.
     pays_loans_across_shards since V7;
+    /// A transfer waits while its result depends on a payment between shards or on an earlier event of its batch.
+    waits_for_other_shards since V7;
 }

@@ -25,8 +25,9 @@ use crate::outcome::{
     TIMESTAMPS_PER_TRANSFER_WITH_TAKINGS as WIDE, TIMESTAMPS_PER_TRANSFER_WITHOUT_FUNDERS as NARROW,
     TimestampedStatus,
 };
-use crate::payment::batch::{BatchProcessor, EventPosition, run};
+use crate::payment::batch::{BatchProcessor, EventPosition, run_with_order};
 use crate::payment::clearing::{Step, is_clearing, step_id};
+use crate::payment::order::OptionalOrder;
 use crate::payment::plan::{
     BalanceEffect, PlannedChainChanges, PlanningView, SpendingKind, TransferPlan, TransferRequest,
 };
@@ -254,15 +255,18 @@ impl Book {
         events: &[Transfer],
         last: Timestamp,
         context: &CommandContext<'_>,
+        order: OptionalOrder<'_, B::Status>,
     ) -> Vec<B::Output> {
         // Imported transfers keep their own timestamps. They are not a merchant's takings, so they repay no loan.
         let is_imported = events.first().is_some_and(|event| event.flags.contains(TransferFlags::IMPORTED));
         let per_transfer = if is_imported { 1 } else { self.timestamps_per_transfer() };
         let last = last.plus(refund_timestamp_count(per_transfer));
         match per_transfer {
-            WIDE => run::<BatchWithSalesRepayments<B, WIDE>>(self, events, last, context),
-            NARROW => run::<BatchWithSalesRepayments<B, NARROW>>(self, events, last, context),
-            _ => run::<B>(self, events, last, context),
+            WIDE => run_with_order::<BatchWithSalesRepayments<B, WIDE>>(self, events, last, context, order),
+            NARROW => {
+                run_with_order::<BatchWithSalesRepayments<B, NARROW>>(self, events, last, context, order)
+            }
+            _ => run_with_order::<B>(self, events, last, context, order),
         }
     }
 

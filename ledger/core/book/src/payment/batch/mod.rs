@@ -10,8 +10,10 @@ mod transfers;
 use crate::Book;
 use crate::context::CommandContext;
 use crate::outcome::TimestampedStatus;
+use crate::payment::order::OptionalOrder;
 use crate::payment::plan::{PlannedChainChanges, PlanningView, reject};
 use crate::quantity::Timestamp;
+use core::ops::Range;
 
 pub(crate) use payment_steps::{has_payment_steps, run_payment_steps};
 pub(crate) use transfers::{InternalTransferBatch, TransferBatch, TransferWithReceiptBatch};
@@ -88,6 +90,24 @@ pub(crate) trait BatchProcessor {
     }
 }
 
+/// The results of a batch's first events.
+struct BatchProgress<'a, B: BatchProcessor> {
+    results: Vec<B::Output>,
+    order: OptionalOrder<'a, B::Status>,
+}
+
+impl<B: BatchProcessor> BatchProgress<'_, B> {
+    #[inline(always)]
+    fn takes_effect(
+        &mut self,
+        book: &Book,
+        chain: Range<usize>,
+        rejection: Option<(usize, B::Status)>,
+    ) -> bool {
+        self.order.as_mut().is_none_or(|order| order.takes_effect(book, chain, rejection))
+    }
+}
+
 /// Processes a batch's events in order and returns one result per event.
 pub(crate) fn run<B: BatchProcessor>(
     book: &mut Book,
@@ -95,18 +115,29 @@ pub(crate) fn run<B: BatchProcessor>(
     last: Timestamp,
     context: &CommandContext<'_>,
 ) -> Vec<B::Output> {
+    run_with_order::<B>(book, events, last, context, None)
+}
+
+/// Like [`run`], but `order` may postpone events.
+pub(crate) fn run_with_order<B: BatchProcessor>(
+    book: &mut Book,
+    events: &[B::Event],
+    last: Timestamp,
+    context: &CommandContext<'_>,
+    order: OptionalOrder<'_, B::Status>,
+) -> Vec<B::Output> {
     let timestamps = BatchTimestamps::ending_at(events.len(), B::TIMESTAMPS_PER_EVENT, last);
-    let mut results = Vec::with_capacity(events.len());
+    let mut progress = BatchProgress::<B> { results: Vec::with_capacity(events.len()), order };
     let allows_steps = context.cross_shard.allows_steps;
     let mut prefetched = 0usize;
-    while results.len() < events.len() {
-        let index = results.len();
+    while progress.results.len() < events.len() {
+        let index = progress.results.len();
         if index >= prefetched {
             prefetched = index.saturating_add(B::look_ahead(book, events, index, allows_steps));
         }
-        run_next::<B>(book, events, timestamps, context, &mut results);
+        run_next::<B>(book, events, timestamps, context, &mut progress);
     }
-    results
+    progress.results
 }
 
 /// Processes the first event that has no result, or the chain that it starts.
@@ -116,21 +147,26 @@ fn run_next<B: BatchProcessor>(
     events: &[B::Event],
     timestamps: BatchTimestamps,
     context: &CommandContext<'_>,
-    results: &mut Vec<B::Output>,
+    progress: &mut BatchProgress<'_, B>,
 ) {
-    let position = EventPosition { index: results.len(), timestamps, chain_start_timestamp: Timestamp::ZERO };
-    let event = &events[position.index];
+    let index = progress.results.len();
+    let position = EventPosition { index, timestamps, chain_start_timestamp: Timestamp::ZERO };
+    let (event, indexes) = (&events[index], index..index.saturating_add(1));
     if B::is_linked(event) {
-        return run_linked_chain::<B>(book, events, position, context, results);
+        return run_linked_chain::<B>(book, events, position, context, progress);
     }
     let view = PlanningView { book, context, planned_chain_changes: None };
-    results.push(match B::plan(view, events, position) {
-        Ok(plan) => B::post(book, &plan),
+    let result = match B::plan(view, events, position) {
+        Ok(plan) if progress.takes_effect(book, indexes.clone(), None) => B::post(book, &plan),
+        Ok(_) => B::rejected(reject(B::LINKED_EVENT_FAILED, position.timestamp())),
         Err(rejected) => {
-            B::record_rejection(book, event, rejected.status);
+            if progress.takes_effect(book, indexes, Some((index, rejected.status))) {
+                B::record_rejection(book, event, rejected.status);
+            }
             B::rejected(rejected)
         }
-    });
+    };
+    progress.results.push(result);
 }
 
 /// The extent of the chain that starts at an event, and whether it is unterminated.
@@ -158,24 +194,28 @@ fn run_linked_chain<B: BatchProcessor>(
     events: &[B::Event],
     start: EventPosition,
     context: &CommandContext<'_>,
-    results: &mut Vec<B::Output>,
+    progress: &mut BatchProgress<'_, B>,
 ) {
     let chain = LinkedChainExtent::starting_at::<B>(events, start.index);
     let (plans, rejection) = plan_linked_chain::<B>(book, events, start, &chain, context);
-    let Some(rejection) = rejection else {
-        return results.extend(plans.iter().map(|plan| B::post(book, plan)));
-    };
     let failed_index = start.index.saturating_add(plans.len());
-    B::record_rejection(book, &events[failed_index], rejection.status);
+    if progress.takes_effect(
+        book,
+        start.index..chain.end,
+        rejection.map(|found| (failed_index, found.status)),
+    ) {
+        let Some(rejection) = rejection else {
+            return progress.results.extend(plans.iter().map(|plan| B::post(book, plan)));
+        };
+        B::record_rejection(book, &events[failed_index], rejection.status);
+    }
     for (member, index) in (start.index..chain.end).enumerate() {
         // The other members get the timestamps that they would have had, which differ only for imported events.
         let timestamp = plans.get(member).map_or(start.timestamps.for_event(index), B::timestamp);
-        results.push(B::rejected(if index == failed_index {
-            rejection
-        } else if chain.is_unterminated(index) {
-            reject(B::LINKED_EVENT_CHAIN_OPEN, timestamp)
-        } else {
-            reject(B::LINKED_EVENT_FAILED, timestamp)
+        progress.results.push(B::rejected(match rejection {
+            Some(rejection) if index == failed_index => rejection,
+            _ if chain.is_unterminated(index) => reject(B::LINKED_EVENT_CHAIN_OPEN, timestamp),
+            _ => reject(B::LINKED_EVENT_FAILED, timestamp),
         }));
     }
 }

@@ -7,12 +7,13 @@
 //! **Invariant.** The result is that of [`run`](super::run) with [`TransferBatch`]. This module has no rule of its own: it calls the same planning and
 //! posting functions, and passes every other event and every rejected step to the general code.
 
-use super::{BatchTimestamps, TransferBatch, run_next};
+use super::{BatchProgress, BatchTimestamps, TransferBatch, run_next};
 use crate::Book;
 use crate::bank_ids::Originator;
 use crate::context::CommandContext;
 use crate::outcome::TimestampedStatus;
 use crate::payment::look_ahead::{INDEX_PREFETCH_DISTANCE, RECORD_PREFETCH_DISTANCE};
+use crate::payment::order::OptionalOrder;
 use crate::payment::plan::{PlanningView, TransferRequest};
 use crate::quantity::{AccountId, AccountSlot, Timestamp};
 use crate::slots::hash_of;
@@ -36,26 +37,27 @@ pub(crate) fn run_payment_steps(
     events: &[Transfer],
     last: Timestamp,
     context: &CommandContext<'_>,
+    order: OptionalOrder<'_, Status>,
 ) -> Vec<TimestampedStatus<Status>> {
     let timestamps = BatchTimestamps::ending_at(events.len(), 1, last);
     let mut steps = PaymentSteps { events, timestamps, context, slots: SlotCache::default() };
-    let mut results = Vec::with_capacity(events.len());
-    while let Some(event) = events.get(results.len()) {
-        let index = results.len();
+    let mut progress = BatchProgress { results: Vec::with_capacity(events.len()), order };
+    while let Some(event) = events.get(progress.results.len()) {
+        let index = progress.results.len();
         steps.slots.look_ahead(book, events, index);
-        let timestamp = if event.flags == TransferFlags::TO_OTHER_SHARD {
-            steps.try_apply(book, index, TransferFlags::TO_OTHER_SHARD)
+        let outcome = if event.flags == TransferFlags::TO_OTHER_SHARD {
+            steps.try_apply(book, &mut progress, TransferFlags::TO_OTHER_SHARD)
         } else if event.flags == TransferFlags::FROM_OTHER_SHARD {
-            steps.try_apply(book, index, TransferFlags::FROM_OTHER_SHARD)
+            steps.try_apply(book, &mut progress, TransferFlags::FROM_OTHER_SHARD)
         } else {
             None
         };
-        match timestamp {
-            Some(timestamp) => results.push(TimestampedStatus { timestamp, status: Status::Created }),
-            None => run_next::<TransferBatch>(book, events, timestamps, context, &mut results),
+        match outcome {
+            Some(outcome) => progress.results.push(outcome),
+            None => run_next::<TransferBatch>(book, events, timestamps, context, &mut progress),
         }
     }
-    results
+    progress.results
 }
 
 /// Returns the account on this shard, if an event is a step without any other flag.
@@ -77,9 +79,15 @@ struct PaymentSteps<'a> {
 }
 
 impl PaymentSteps<'_> {
-    /// Applies the step at `index`, which has these flags, and returns its timestamp. Changes nothing if the step needs the general code.
+    /// Applies the next step, which has these flags. Changes nothing if the step needs the general code.
     #[inline(always)]
-    fn try_apply(&mut self, book: &mut Book, index: usize, flags: TransferFlags) -> Option<Timestamp> {
+    fn try_apply(
+        &mut self,
+        book: &mut Book,
+        progress: &mut BatchProgress<'_, TransferBatch>,
+        flags: TransferFlags,
+    ) -> Option<TimestampedStatus<Status>> {
+        let index = progress.results.len();
         let transfer = &Transfer { flags, ..self.events[index] };
         if !transfer.timestamp.is_zero() {
             return None;
@@ -95,8 +103,11 @@ impl PaymentSteps<'_> {
         let request = TransferRequest { transfer, timestamp, chain_start_timestamp, initiator };
         let view = PlanningView { book, context: self.context, planned_chain_changes: None };
         let plan = view.plan_payment_step(request, slots, (self.events, index)).ok()?;
+        if !progress.takes_effect(book, index..index.saturating_add(1), None) {
+            return Some(TimestampedStatus { timestamp, status: Status::LinkedEventFailed });
+        }
         book.post_payment_step(&plan);
-        Some(timestamp)
+        Some(TimestampedStatus { timestamp, status: Status::Created })
     }
 }
 
