@@ -26,10 +26,8 @@
 //! target, so a late duplicate gets the same result, and then on the source, so that the id cannot be reused.
 //! Money is always in exactly one place: a clearing account or a customer's account.
 //!
-//! **Statuses.** A client receives the same statuses as for a transfer within one shard. The source's
-//! rejections take precedence over the target's, so if both would reject, the status can differ from that of
-//! a single book (a payer without funds gets `exceeds_credits` even if the payee does not exist). If the
-//! ledgers of payer, payee and transfer differ, the status is always `accounts_must_have_the_same_ledger`. A
+//! **Statuses.** A client receives the same statuses as for a transfer within one shard, because the source's
+//! rejections are tentative until the target has checked the payee ([`batch_order`](crate::batch_order)). A
 //! retry returns `exists` after success, `id_already_failed` after a rejection that burns the id, and the
 //! same status after any other rejection. `balancing_debit` takes the payer's available funds;
 //! `balancing_credit` reserves the full requested amount, which must be available, and moves as much as the

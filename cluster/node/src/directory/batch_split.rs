@@ -1,6 +1,6 @@
 //! Splits a client's batch into per-shard parts and merges their results.
 //!
-//! Event order is preserved within each shard. A cross-shard transfer is ordered on its payer's shard. A
+//! Each part keeps the order of its events, and a cross-shard transfer is in the part of its payer's shard. A
 //! linked chain that spans shards is in no part, because it needs a transaction. With a single shard, nothing is
 //! split or copied.
 

@@ -164,7 +164,7 @@ fn charged_off_position(state: &LoanLifecycle<'_>, snapshot: &ChargedOff) -> Pos
 }
 
 /// Bills the compensation provider for its share of the unrecovered loss.
-fn bill_loss_compensation(position: &mut Position, product: &Product) {
+pub fn bill_loss_compensation(position: &mut Position, product: &Product) {
     let Some(compensation) = &product.compensation else { return };
     let billed = compensation.amount_for_loss(position[Role::WrittenOff] + position[Role::Recovery]);
     position[Role::CompensationReceivable] = billed;

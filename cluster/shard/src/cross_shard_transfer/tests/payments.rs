@@ -57,7 +57,10 @@ fn payment_is_reserved_in_state_and_recorded_once_per_shard() {
     let (payer, payee) = (account(&environment, 1, anna), account(&environment, 2, bea));
     assert_eq!((payer.debits_pending.get(), payer.debits_posted.get()), (0, 400));
     assert_eq!(payee.credits_posted.get(), 1_400);
-    assert_eq!(environment.reserve_on_source(1, &[too_much]), [(Status::ExceedsCredits, EventDisposition::Final)]);
+    assert_eq!(
+        environment.reserve_on_source(1, &[too_much]),
+        [(Status::ExceedsCredits, EventDisposition::Final)]
+    );
     assert_eq!(
         environment.reserve_on_source(1, &[steps::mark_cross_shard(&transfer, 2)]),
         [(Status::Exists, EventDisposition::Final)]
@@ -84,7 +87,11 @@ fn rejection_by_payee_shard_is_final_and_moves_nothing() {
     let (anna, missing) = (customer_account_id(1, 0), customer_account_id(2, CUSTOMERS_PER_SHARD + 7));
     let in_dollars = customer_account_id(2, CUSTOMERS_PER_SHARD - 1);
     let cases = [
-        (sample_transfer(60, anna, missing, 10), Status::CreditAccountNotFound, (Status::IdAlreadyFailed, EventDisposition::Final)),
+        (
+            sample_transfer(60, anna, missing, 10),
+            Status::CreditAccountNotFound,
+            (Status::IdAlreadyFailed, EventDisposition::Final),
+        ),
         (
             sample_transfer(61, anna, in_dollars, 10),
             Status::AccountsMustHaveTheSameLedger,
@@ -94,10 +101,7 @@ fn rejection_by_payee_shard_is_final_and_moves_nothing() {
     for (transfer, first, on_retry) in cases {
         let (status, decisions) = run_payment(&mut environment, transfer);
         assert_eq!(status, first);
-        assert_eq!(
-            environment.reserve_on_source(1, &[steps::mark_cross_shard(&transfer, 2)]),
-            [on_retry]
-        );
+        assert_eq!(environment.reserve_on_source(1, &[steps::mark_cross_shard(&transfer, 2)]), [on_retry]);
         // A late step has no effect, and the target shard repeats its decision.
         let late = environment.apply(1, kind::DECIDE_ON_SOURCE, &decisions);
         assert_eq!(steps::decode_step_results(&late).unwrap()[0].1, EventDisposition::AlreadyDecided);

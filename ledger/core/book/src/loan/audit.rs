@@ -159,8 +159,11 @@ impl Loans {
         accounts: &Accounts,
     ) -> (Position, UnbilledAccrual) {
         let Some(mut run) = self.register.compact_loan(slot) else {
+            if let Some(results) = self.register.expanded_loans.get(&slot) {
+                return (results.posted_position(), results.unbilled_interest.clone());
+            }
             let loan = self.loan_at(slot, accounts);
-            return (loan.posted_position, loan.unbilled_interest.clone());
+            return (loan.posted_position, loan.unbilled_interest);
         };
         let posted = run.control_account_position();
         // During day-end, a loan may be ahead of the business date.

@@ -26,7 +26,6 @@ pub use fen_loans::record::Loan;
 use fen_loans::status::LoanStatus;
 use fen_loans::unbilled::{ProductUnbilledInterest, UnbilledAccrual};
 use fen_terms::{Day, Rate};
-use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A product's versions and the totals of its loans.
@@ -190,12 +189,12 @@ impl Loans {
     }
 
     /// Returns a loan with its events.
-    pub fn loan(&self, id: LoanNumber, accounts: &Accounts) -> Option<Cow<'_, Loan>> {
+    pub fn loan(&self, id: LoanNumber, accounts: &Accounts) -> Option<Loan> {
         self.register.slot_of(id).map(|slot| self.loan_at(slot, accounts))
     }
 
     /// Iterates over all loans in order of creation.
-    pub fn iter<'a>(&'a self, accounts: &'a Accounts) -> impl Iterator<Item = Cow<'a, Loan>> {
+    pub fn iter(&self, accounts: &Accounts) -> impl Iterator<Item = Loan> {
         self.register.slots().map(|slot| self.loan_at(slot, accounts))
     }
 
@@ -226,10 +225,19 @@ impl Loans {
     }
 
     /// Returns the loan in a slot, with its events.
-    pub(crate) fn loan_at(&self, slot: LoanSlot, accounts: &Accounts) -> Cow<'_, Loan> {
+    pub(crate) fn loan_at(&self, slot: LoanSlot, accounts: &Accounts) -> Loan {
         match self.register.expanded_loans.get(&slot) {
-            Some(loan) => Cow::Borrowed(loan),
-            None => Cow::Owned(self.load_loan(slot, accounts)),
+            Some(results) => Loan {
+                posted_position: results.posted_position(),
+                unbilled_interest: results.unbilled_interest.clone(),
+                oldest_unpaid_due_date: results.oldest_unpaid_due_date,
+                subsidy_cap_used: results.subsidy_cap_used,
+                ..self.rebuild_loan(slot, accounts)
+            },
+            None if self.register.record(slot).compact_state().is_some() => self.rebuild_loan(slot, accounts),
+            // The loan is retired.
+            None => (self.rebuild_expanded_loan(slot, accounts))
+                .expect("a loan's events were folded successfully before they were accepted"),
         }
     }
 
@@ -404,9 +412,12 @@ impl Loans {
     /// their shares.
     pub(crate) fn schedule_funder_reallocation(&mut self, accounts: &Accounts) {
         let Some(tomorrow) = self.business_date.and_then(|today| today.plus_days(1)) else { return };
-        let has_funders = |loan: &Loan| !self.product_of(loan).funders.is_empty();
-        let expanded = self.register.expanded_loans.iter().filter(|(_, loan)| has_funders(loan));
-        let slots: Vec<LoanSlot> = expanded.map(|(slot, _)| *slot).collect();
+        let has_funders = |slot: &LoanSlot| {
+            let agreement = self.register.agreement(*slot);
+            !self.product_at_version(agreement.product_id, agreement.product_version).funders.is_empty()
+        };
+        let expanded = self.register.expanded_loans.iter().map(|(slot, _)| *slot);
+        let slots: Vec<LoanSlot> = expanded.filter(has_funders).collect();
         for slot in slots {
             let before = *self.register.record(slot);
             if !before.has_moved_to_other_shard()
@@ -569,11 +580,11 @@ impl Loans {
         record.set_next_processing_day(evaluation.next_processing_day);
         if let Some(compact) = &evaluation.compact_state {
             record.set_compact(compact);
-            self.register.remove_expanded_loan(slot);
+            self.register.remove_expanded_loan(slot, loan.account_id);
         } else {
             let delta = evaluation.subsidy_cap_used - loan.subsidy_cap_used;
             record.set_expanded(evaluation.exposure, as_of, loan.contract.subsidy_room, self.behaviour);
-            (loan.posted_position, loan.behaviour) = (evaluation.position, self.behaviour);
+            loan.posted_position = evaluation.position;
             loan.oldest_unpaid_due_date = evaluation.oldest_unpaid_due_date;
             (loan.unbilled_interest, loan.subsidy_cap_used) =
                 (evaluation.unbilled_interest.clone(), evaluation.subsidy_cap_used);

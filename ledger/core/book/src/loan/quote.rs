@@ -56,7 +56,7 @@ impl Loans {
         on: Option<Day>,
         accounts: &Accounts,
     ) -> Result<PayoffQuote, LoanStatus> {
-        let mut loan = self.loan(id, accounts).ok_or(LoanStatus::LoanNotFound)?.into_owned();
+        let mut loan = self.loan(id, accounts).ok_or(LoanStatus::LoanNotFound)?;
         let on = on.unwrap_or(self.today());
         if on < self.today() {
             return Err(LoanStatus::QuoteMustNotPrecedeBusinessDate);
@@ -126,7 +126,7 @@ impl Loans {
 
     /// Returns a loan's pricing details as of the business date, if the loan exists.
     pub fn pricing(&self, id: LoanNumber, accounts: &Accounts) -> Option<LoanPricing> {
-        let loan = &*self.loan(id, accounts)?;
+        let loan = &self.loan(id, accounts)?;
         let (product, path, today) = (self.product_of(loan), self.announced_rates_for(loan), self.today());
         let (reference, margin) = (path.reference_rate_on(today), path.margin());
         let mut pricing = LoanPricing { reference, margin, ..LoanPricing::default() };

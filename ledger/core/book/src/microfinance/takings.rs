@@ -14,7 +14,7 @@ use crate::{LoanNumber, ProductNumber};
 use fen_loans::control::{Position, Role};
 use fen_loans::event::EventId;
 use fen_loans::money::{Money, Parts};
-use fen_loans::position::Classification;
+use fen_loans::position::{Classification, bill_loss_compensation};
 use fen_loans::product::Product;
 use fen_loans::share::{SharedAmounts, funders_share};
 use fen_terms::{Day, Percent};
@@ -253,14 +253,16 @@ impl TakingsLoan {
         position[Role::Recovery] = -self.recovered_amount();
         position[Role::ProvisionExpense] = self.provision;
         position[Role::Provision] = -self.provision;
+        let lost = position[Role::WrittenOff];
+        bill_loss_compensation(&mut position, product);
         if !product.funders.is_empty() {
             position[Role::InterestIncome] += funders_share(self.fee_earned, &product.funders);
             let shared = SharedAmounts {
-                lost: position[Role::WrittenOff],
+                lost,
                 forgiven: self.amendments.waived_principal,
                 interest: self.fee_earned,
                 recovered: self.recovered_amount(),
-                compensated: Money::ZERO,
+                compensated: position[Role::CompensationReceivable],
             };
             shared.assign_to_funders(&mut position, &product.funders);
         }

@@ -189,6 +189,7 @@ impl Book {
             };
             let details = PostingDetails {
                 external_account_change,
+                counted_spending: 0,
                 transfer_code,
                 evaluation_date,
                 preceding_timestamp,

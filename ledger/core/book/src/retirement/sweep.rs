@@ -102,7 +102,7 @@ impl Book {
                 let month_ends_recorded_through = self.collections.month_ends_recorded_through();
                 Some(
                     self.loans
-                        .retire_page(page, horizon, month_ends_recorded_through)
+                        .retire_page(page, horizon, month_ends_recorded_through, &self.accounts)
                         .map_or(RetirementSweepStage::OriginationRecords(0), RetirementSweepStage::Loans),
                 )
             }

@@ -26,7 +26,7 @@ named! {
         /// The ledger has no business date yet.
         NoBusinessDate = 10, "no_business_date", "effective_on", "the ledger has no business date; close a day first";
         /// The product has terms that a takings loan cannot follow.
-        ProductNotForTakings = 11, "product_not_for_takings", "product_id", "the product has a subsidy, compensation or regions";
+        ProductNotForTakings = 11, "product_not_for_takings", "product_id", "the product has a subsidy or regions";
         /// The account cannot be a party.
         AccountNotEligible = 12, "account_not_eligible", "account_id", "must be a customer account that can hold a credit balance";
         /// The account's sales already repay another loan.

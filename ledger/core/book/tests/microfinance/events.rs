@@ -5,16 +5,20 @@
 use super::bank::{
     Bank, CASH, LEDGER, PRODUCT, TILL, day, percent, product, reversal, square_loans_example_terms,
 };
+use fen_book::agreement::command::AgreementAction;
 use fen_book::collections::{GroupBy, LoanFilter, Measure};
 use fen_book::loan::bank_days::counts_in_own_month;
 use fen_book::loan::classes::Class;
 use fen_book::loan::control::{Role, control_account};
 use fen_book::loan::event::WaivedDebtKind;
+use fen_book::loan::money::Money;
 use fen_book::loan::order::{ALL_AMOUNTS_DUE, LoanAction, Reschedule};
 use fen_book::loan::product::{Funder, Product};
 use fen_book::loan::sale::sale_result_account;
+use fen_book::loan::subsidy::Compensation;
 use fen_book::loan::view::{AppliedLoanEvent, LoanState};
 use fen_book::microfinance::MicrofinanceAction as Action;
+use fen_book::restriction::rule::SpendingRule;
 use fen_book::{AccountId, Amount, Behaviour, LoanNumber, ProductNumber};
 
 const VENDOR: u128 = 2;
@@ -305,4 +309,39 @@ fn sale_pays_eight_funders_and_its_reversal_takes_it_back() {
     assert_eq!(bank.post(&[reversal(&sale, 0), next]), ["created"; 2]);
     assert_eq!(of_roles(&bank), [200_000, 0, -2_000, 100_000]);
     bank.check_timestamps();
+}
+
+/// The figures are those of an instalment loan in `losses_and_recoveries_are_compensated_and_shared`.
+#[test]
+fn loss_is_compensated_and_shared() {
+    let compensation = Compensation { party: 8, share: percent("80"), loan_max: Some(Money::new(700_000)) };
+    let funders = vec![Funder { id: 1, share: percent("50") }];
+    let mut bank = Bank::new(Product { compensation: Some(compensation), funders, ..product() }, [VENDOR]);
+    assert_eq!(bank.disburse(VENDOR, LOAN, square_loans_example_terms()), "created");
+    let of_roles = |bank: &Bank| {
+        [Role::CompensationReceivable, Role::WrittenOff, Role::Recovery, Role::Funder0]
+            .map(|role| bank.control_account_balance(role))
+    };
+    assert_eq!(bank.event(11, LOAN, None, LoanAction::WriteOff), "created");
+    assert_eq!(of_roles(&bank), [700_000, 150_000, 0, 150_000]);
+    let recovery = LoanAction::Recover { account_id: AccountId::ZERO, amount: Amount::new(500_000) };
+    assert_eq!(bank.event(12, LOAN, None, recovery), "created");
+    assert_eq!(of_roles(&bank), [400_000, 300_000, -250_000, 50_000]);
+    bank.restart();
+    assert_eq!((reverse_latest(&mut bank), of_roles(&bank)), ("created", [700_000, 150_000, 0, 150_000]));
+    assert_eq!((reverse_latest(&mut bank), of_roles(&bank)), ("created", [0, 0, 0, 500_000]));
+}
+
+#[test]
+fn reversed_repayment_restores_the_spending_limit() {
+    let mut bank = Bank::new(product(), [VENDOR]);
+    assert_eq!(bank.disburse(VENDOR, LOAN, square_loans_example_terms()), "created");
+    let rule = SpendingRule { total_max: Some(Amount::new(5_000)), ..SpendingRule::default() };
+    assert_eq!(bank.agree(VENDOR, AgreementAction::SetRule(Box::new(rule))), "created");
+    let repayment = |id| Action::Repay { id, loan_id: LoanNumber(LOAN), amount: Amount::new(5_000) };
+    assert_eq!(bank.submit(VENDOR, repayment(11)), "created");
+    assert_eq!(bank.submit(VENDOR, repayment(12)), "exceeds_total_max");
+    assert_eq!(reverse_latest(&mut bank), "created");
+    assert_eq!(bank.submit(VENDOR, repayment(13)), "created");
+    assert_eq!(bank.submit(VENDOR, repayment(14)), "exceeds_total_max");
 }

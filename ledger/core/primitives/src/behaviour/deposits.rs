@@ -75,7 +75,7 @@ rules! {
     repays_only_from_real_sales since V7;
     /// A takings loan accepts the events of other loans. Everything that it posts, except a sale's share, is such an event.
     applies_loan_events_to_takings_loans since V7;
-    /// A takings loan can have funders, so a transfer gets enough timestamps to pay each of them from a sale.
+    /// A takings loan can have funders and compensation, so a transfer gets enough timestamps to pay each of them from a sale.
     funds_takings_loans since V7;
     /// Day-end's postings for takings loans and provision relief have the date of the day that it closes.
     dates_microfinance_postings_when_booked since V7;

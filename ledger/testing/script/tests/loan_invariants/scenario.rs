@@ -260,10 +260,8 @@ impl LoanHarness {
         }
         let sale_gain_or_loss = -balance(sale_result_account(self.product.ledger)).unwrap_or_default();
         let (loans, accounts) = (self.book.loans(), self.book.accounts());
-        let (pricing, loan) = (
-            loans.pricing(LoanNumber(LOAN_ID), accounts)?,
-            loans.loan(LoanNumber(LOAN_ID), accounts)?.into_owned(),
-        );
+        let (pricing, loan) =
+            (loans.pricing(LoanNumber(LOAN_ID), accounts)?, loans.loan(LoanNumber(LOAN_ID), accounts)?);
         Some(ObservedLoanState {
             view,
             control_balances,

@@ -311,7 +311,7 @@ impl Book {
             );
             return total.add(control_account_change);
         }
-        let mut loan = loans.loan_at(slot, accounts).into_owned();
+        let mut loan = loans.loan_at(slot, accounts);
         if let Some(rates) = new_rates {
             loan.provision_rates = rates;
             loans.register.set_provision_rates(slot, rates);

@@ -64,7 +64,7 @@ impl LoanPlanner<'_> {
         let is_new = existing.is_none();
         let mut loan = if let Some(loan) = existing {
             self.check_further_draw(&loan, opening)?;
-            loan.into_owned()
+            loan
         } else {
             let account = self.check_account(opening.account_id, product)?;
             if let Some(plan) =

@@ -64,13 +64,7 @@ impl LoanPlanner<'_> {
         if let Some(existing) = existing {
             replaced = self.replaceable_migration(&existing, migration, on)?;
             let Loan { contract, product_version, provision_rates, .. } = loan;
-            loan = Loan {
-                contract,
-                product_version,
-                provision_rates,
-                events: Vec::new(),
-                ..existing.into_owned()
-            };
+            loan = Loan { contract, product_version, provision_rates, events: Vec::new(), ..existing };
         }
         let kind = EventKind::Migrate { amount, balances: Box::new(migration.balances.clone()) };
         loan.push_event(self.build_event(operation, on, kind), self.loans.behaviour);
@@ -125,7 +119,7 @@ impl LoanPlanner<'_> {
         let mut events = loan.events.iter().chain(existing.iter().flat_map(|existing| &existing.events));
         let on = events.next().map_or(today, |migration| migration.effective_on);
         let opening_state = |loan: &Loan| self.loans.evaluate_loan(loan, &loan.events, on);
-        let before = existing.as_deref().map(opening_state).transpose()?;
+        let before = existing.as_ref().map(opening_state).transpose()?;
         let after = if on == today { evaluation.clone() } else { opening_state(&loan)? };
         let (position_before, unbilled_before): (Position, UnbilledAccrual) =
             before.map_or_default(|before| (before.position, before.unbilled_interest));

@@ -307,7 +307,7 @@ impl LoanPlanner<'_> {
         event_id: EventId,
         today: Day,
     ) -> Result<LoanPlan, Status> {
-        let loan = self.loans.loan(operation.loan_id, self.accounts).ok_or(Status::LoanNotFound)?;
+        let mut loan = self.loans.loan(operation.loan_id, self.accounts).ok_or(Status::LoanNotFound)?;
         let event = self.loans.register.events.find_slot(event_id).ok_or(Status::EventNotFound)?;
         let reversed = self.loans.register.operation_at(event, self.accounts);
         if reversed.loan_id != operation.loan_id {
@@ -339,7 +339,6 @@ impl LoanPlanner<'_> {
         let remote_payee = clearing.map(|_| account);
         let account =
             clearing.map_or_else(|| self.slot_or_stand_in(account, self.loans.product_of(&loan)), Ok)?;
-        let mut loan = loan.into_owned();
         loan.events.retain(|event| event.id != event_id);
         if let LoanAction::Migrate(migration) = &reversed.act {
             return self.plan_opening_entry(loan, migration, Some(event_id), today);
@@ -423,7 +422,7 @@ impl LoanPlanner<'_> {
                 register_update,
             });
         }
-        let mut loan = self.loans.loan_at(slot, self.accounts).into_owned();
+        let mut loan = self.loans.loan_at(slot, self.accounts);
         self.check_state_allows_event(&loan, operation, on, amount)?;
         let kind = event_kind(&operation.act, amount).ok_or(Status::RescheduleMustNameOne)?;
         let within_limits = self.check_new_terms(&loan, &kind, on);

@@ -2,8 +2,8 @@
 //! variable-size data is in a blob store. All of it is paged, so that a checkpoint copies only what changed.
 //!
 //! A loan in the compact state ([`compact`](fen_loans::compact)) consists only of its record. An expanded loan,
-//! whose state is computed by replaying its events, also has those events in memory ([`Loan`]). Either can be
-//! materialized as a [`Loan`], because its events are linked from newest to oldest. The indexes (ids,
+//! whose state is computed by replaying its events, also has the results of its last replay. Either can be
+//! materialized as a [`Loan`](fen_loans::record::Loan), because its events are linked from newest to oldest. The indexes (ids,
 //! calendar, borrowers) are derived from the records and rebuilt on restart.
 //!
 //! **Invariants.** A slot is never reused. A loan is in `expanded_loans` if its record has no compact state, unless it
@@ -15,6 +15,7 @@ mod blobs;
 mod borrowers;
 mod calendar;
 mod events;
+mod expanded;
 #[cfg(feature = "fault-injection")]
 pub(crate) mod fault_injection;
 mod packing;
@@ -22,7 +23,6 @@ mod record;
 mod restored_loans;
 mod retirement;
 mod snapshot;
-mod unsettled;
 
 pub(crate) use agreements::{InternedLoanAgreements, LoanAgreement};
 pub(crate) use blobs::BlobStore;
@@ -45,11 +45,11 @@ use crate::packed::PackedIndex;
 use crate::quantity::{AccountSlot, Amount, BusinessDate, Timestamp};
 use crate::slots::{SlotIndex, hash_of};
 use account_loans::RecentLoansByAccount;
+use expanded::FoldResults;
 use fen_loans::compact::{CompactLoan, CompactLoanState, CompactLoanSummary};
 use fen_loans::event::Event;
 use fen_loans::event_behaviours::EventBehaviourVersions;
 use fen_loans::money::Money;
-use fen_loans::record::Loan;
 use fen_terms::{Day, Percent};
 use std::borrow::Cow;
 
@@ -65,9 +65,9 @@ pub(crate) struct LoanRegister {
     pub(crate) agreements: InternedLoanAgreements,
     pub(crate) day_end_schedule: LoanDayEndSchedule,
     pub(crate) open_loans_by_borrower: OpenLoansByBorrower,
-    /// The loans without a compact state.
-    pub(crate) expanded_loans: CowMap<LoanSlot, Loan>,
-    /// Unsettled loans by borrower. See [`unsettled`].
+    /// The loans without a compact state. The values are boxed, because ascending keys leave a map's nodes half empty.
+    pub(crate) expanded_loans: CowMap<LoanSlot, Box<FoldResults>>,
+    /// Unsettled loans by borrower. See [`expanded`].
     residual_balance_loans: CowSet<(u128, LoanSlot)>,
     /// The slot of the current day-end loan. `find_slot` checks it first, to avoid a cache miss in the id index.
     pub(crate) current_day_end_slot: Option<LoanSlot>,

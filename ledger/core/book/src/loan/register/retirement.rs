@@ -139,7 +139,7 @@ impl Loans {
     }
 
     /// Returns whether a loan has been inactive since `horizon` and nothing in memory is derived from it.
-    fn can_retire(&self, slot: LoanSlot, record: &LoanRecord, horizon: Day) -> bool {
+    fn can_retire(&self, slot: LoanSlot, record: &LoanRecord, horizon: Day, accounts: &Accounts) -> bool {
         let is_inactive = record.next_processing_day().is_none()
             && record.principal_towards_limits().is_zero()
             && record.position_date() <= horizon;
@@ -149,7 +149,8 @@ impl Loans {
         };
         is_inactive
             && (record.has_moved_to_other_shard() || self.oldest_unpaid_due_date(slot).is_none())
-            && self.register.expanded_loans.get(&slot).is_none_or(|loan| {
+            && self.register.expanded_loans.get(&slot).is_none_or(|_| {
+                let loan = &self.loan_at(slot, accounts);
                 loan.subsidy_cap_used.is_zero()
                     && !self
                         .register
@@ -166,11 +167,12 @@ impl Loans {
         from: usize,
         horizon: Day,
         month_ends_recorded_through: Timestamp,
+        accounts: &Accounts,
     ) -> Option<usize> {
         let records = &self.register.records;
         let page = records.next_resident_page(from, records.indexed_slot_count)?;
         let slots = records.select_cold_slots(page, &|slot, record| {
-            self.can_retire(to_slot(slot), record, horizon)
+            self.can_retire(to_slot(slot), record, horizon, accounts)
                 && self.last_command_timestamp(to_slot(slot)) <= month_ends_recorded_through
         });
         for (index, record) in self.register.records.evict(&slots) {
@@ -179,14 +181,5 @@ impl Loans {
             self.register.expanded_loans.remove(&slot);
         }
         Some(page + 1)
-    }
-
-    /// Rebuilds a loan that is not among the expanded loans in memory: it has a compact state, or it was retired.
-    pub(crate) fn load_loan(&self, slot: LoanSlot, accounts: &Accounts) -> Loan {
-        if self.register.record(slot).compact_state().is_some() {
-            return self.rebuild_loan(slot, accounts);
-        }
-        let loan = self.rebuild_expanded_loan(slot, accounts);
-        loan.expect("a loan's events were folded successfully before they were accepted")
     }
 }

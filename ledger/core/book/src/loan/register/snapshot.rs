@@ -411,7 +411,7 @@ impl Loans {
     }
 
     /// Rebuilds an expanded loan from its commands.
-    pub(super) fn rebuild_expanded_loan(&self, slot: LoanSlot, accounts: &Accounts) -> Option<Loan> {
+    pub(crate) fn rebuild_expanded_loan(&self, slot: LoanSlot, accounts: &Accounts) -> Option<Loan> {
         let mut loan = self.rebuild_loan(slot, accounts);
         let as_of = self.register.record(slot).position_date();
         let outlook = self.evaluate_as_posted(&loan, as_of).ok()?;

@@ -159,7 +159,8 @@ impl Book {
         let payer = self.accounts.slot_of(account_id).ok_or(AgreementStatus::AccountNotFound)?;
         let id = bank_generated_transfer_id(after.plus(1)).get();
         if let Some(key) = self.microfinance.takings_loans_by_id.get(&loan.id).copied() {
-            self.post_takings_repayment(key, payer, amount, after);
+            let today = self.loans.today();
+            self.collect_for_takings_loan(key, (payer, amount), 0, (today, today), after);
         } else {
             let act = LoanAction::collection(account_id, amount, loan.is_written_off);
             let effective_on = BusinessDate::from(self.loans.today());

@@ -83,6 +83,7 @@ impl Book {
         let mut last = self.collect_for_takings_loan(
             key,
             (key.0, amount),
+            0,
             (closed, evaluation_date),
             preceding_timestamp,
         );
@@ -124,6 +125,7 @@ impl Book {
         change[Role::ProvisionExpense] = -increase;
         let details = PostingDetails {
             external_account_change: None,
+            counted_spending: 0,
             transfer_code: PROVISION_CODE,
             evaluation_date,
             preceding_timestamp,

@@ -23,6 +23,8 @@ pub(super) const OVERFLOW_SAFE_TOTAL_MAX: u128 = 1 << 120;
 pub(crate) struct PostingDetails {
     /// The customer's account and the amount debited (positive) or credited (negative).
     pub(crate) external_account_change: Option<(AccountSlot, Money)>,
+    /// The part of the debit that was counted as the customer's spending. The first transfer records it for a reversal.
+    pub(crate) counted_spending: u64,
     pub(crate) transfer_code: u16,
     /// The day as of which the loan is evaluated.
     pub(crate) evaluation_date: Day,
@@ -95,6 +97,7 @@ impl Book {
                 credit_account_id: self.accounts.get(leg.credit).id,
                 amount: leg.amount.to_amount(),
                 user_data_128: loan_id.get(),
+                user_data_64: if index == 0 { details.counted_spending } else { 0 },
                 user_data_32: value_date.number().cast_unsigned(),
                 ledger,
                 code: Code::new(details.transfer_code),

@@ -325,6 +325,7 @@ impl Book {
         }
         let details = PostingDetails {
             external_account_change: Some((slot, amount)),
+            counted_spending: 0,
             transfer_code: TAKINGS_SHARE_CODE,
             evaluation_date,
             preceding_timestamp,
@@ -344,6 +345,7 @@ impl Book {
         let preceding_timestamp = reversal.record.timestamp.minus(self.timestamps_per_transfer() / 2);
         let details = PostingDetails {
             external_account_change: Some((slot, -amount)),
+            counted_spending: 0,
             transfer_code: TAKINGS_REFUND_CODE,
             evaluation_date,
             preceding_timestamp,

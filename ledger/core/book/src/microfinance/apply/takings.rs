@@ -72,11 +72,13 @@ impl Book {
         require(has_same_ledger, AgreementStatus::AccountMustHaveTheProductsLedger)?;
         let today = self.loans.business_date.ok_or(Status::NoBusinessDate)?;
         require(terms.can_start_on(today), Status::FinalOnOutOfRange)?;
-        let may_be_funded = self.behaviour().funds_takings_loans();
-        let has_third_parties = !(may_be_funded || product.funders.is_empty())
-            || product.subsidy.is_some()
-            || product.compensation.is_some();
-        require(!has_third_parties && product.limits.regions.is_empty(), Status::ProductNotForTakings)?;
+        let is_shared = !product.funders.is_empty() || product.compensation.is_some();
+        require(!is_shared || self.behaviour().funds_takings_loans(), Status::ProductNotForTakings)?;
+        // The loan has no rate to subsidise, and states no region.
+        require(
+            product.subsidy.is_none() && product.limits.regions.is_empty(),
+            Status::ProductNotForTakings,
+        )?;
         require(!self.microfinance.has_outstanding_takings_loan(slot), Status::AccountHasATakingsLoan)?;
         let amount = require_positive(terms.amount)?;
         require(!product.is_stopped, AgreementStatus::Loan(LoanStatus::ProductStopped))?;
@@ -99,6 +101,7 @@ impl Book {
         let external_account_change = Some((slot, -amount));
         let details = PostingDetails {
             external_account_change,
+            counted_spending: 0,
             transfer_code: TAKINGS_DISBURSEMENT_CODE,
             evaluation_date: today,
             preceding_timestamp,
@@ -139,6 +142,7 @@ impl Book {
         require(amount <= self.unencumbered_balance(key.0, Money::ZERO), Status::ExceedsFreeFunds)?;
         let voluntary = (amount - loan.arrears(today).0).clamp_to_non_negative().to_amount();
         let (payee, payer) = (control_account(loan.product_id, Role::Principal), self.accounts.get(key.0));
+        let mut counted_spending = 0;
         if !voluntary.is_zero() && payer.flags.contains(AccountFlags::RESTRICTED) {
             let check = PaymentToCheck {
                 payer: (key.0, payer),
@@ -153,21 +157,12 @@ impl Book {
                 return Err(AgreementStatus::Payment(status));
             }
             self.count_operation_as_spending(key.0, payee, voluntary, after.plus(1));
+            if self.behaviour().applies_loan_events_to_takings_loans() {
+                counted_spending = u64::try_from(voluntary.get()).unwrap_or(u64::MAX);
+            }
         }
-        self.post_takings_repayment(key, key.0, amount, after);
+        self.collect_for_takings_loan(key, (key.0, amount), counted_spending, (today, today), after);
         Ok(())
-    }
-
-    /// Repays a takings loan on the business date, from an account that has the funds.
-    pub(super) fn post_takings_repayment(
-        &mut self,
-        key: TakingsLoanKey,
-        payer: AccountSlot,
-        amount: Money,
-        preceding_timestamp: Timestamp,
-    ) {
-        let today = self.loans.today();
-        self.collect_for_takings_loan(key, (payer, amount), (today, today), preceding_timestamp);
     }
 
     /// Posts a repayment with a value date, and the loan's position as of another day. The amount may be zero.
@@ -175,11 +170,13 @@ impl Book {
         &mut self,
         key: TakingsLoanKey,
         (payer, amount): (AccountSlot, Money),
+        counted_spending: u64,
         (value_date, evaluation_date): (Day, Day),
         preceding_timestamp: Timestamp,
     ) -> Timestamp {
         let details = PostingDetails {
             external_account_change: Some((payer, amount)),
+            counted_spending,
             transfer_code: if amount.is_zero() { PROVISION_CODE } else { TAKINGS_REPAYMENT_CODE },
             evaluation_date,
             preceding_timestamp,
@@ -221,6 +218,7 @@ impl Book {
         self.bar_borrower_of(self.microfinance.loan(key).id);
         let details = PostingDetails {
             external_account_change: None,
+            counted_spending: 0,
             transfer_code: TAKINGS_WRITE_OFF_CODE,
             evaluation_date,
             preceding_timestamp,
