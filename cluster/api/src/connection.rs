@@ -6,9 +6,10 @@
 use crate::{Client, ClientError, export};
 use fen_book::{Account, AccountId, EVENTS_MAX, Reply, Transfer, TransferId};
 use fen_connection::{
-    Connection, ConnectionError, ExportResponse, PendingReply, Query, QueryResponse, RemoteReplyHandle,
-    StoredProduct, TransferIdState,
+    Connection, ConnectionError, ErrorCause, ExportResponse, PendingReply, Query, QueryResponse,
+    RemoteReplyHandle, StoredProduct, TransferIdState,
 };
+use fen_json::report::{Report, ReportResults};
 use fen_ledger::Body;
 use parking_lot::Mutex;
 use std::sync::Arc;
@@ -21,7 +22,7 @@ use tokio::sync::oneshot;
 /// Maximum number of accounts per position query. Each may have many pending transfers.
 const ACCOUNTS_PER_POSITION_QUERY_MAX: usize = 1_024;
 
-/// Maximum number of loans, deposits and similar items per query. Each loan includes its schedule.
+/// Maximum number of loans, deposits and similar items per query.
 const ITEMS_PER_REPORT_QUERY_MAX: usize = 256;
 
 /// Commands with at most this many transfers all use the first client, so that it can merge them into one request.
@@ -117,6 +118,22 @@ impl ClusterConnection {
         Ok(found)
     }
 
+    /// Runs a report in parts whose responses fit into a message. Their size depends on the loans' schedules.
+    fn report_in_parts(&self, request: &Report) -> Result<ReportResults, ConnectionError> {
+        let mut ids_max = request.requested_ids().len().clamp(1, ITEMS_PER_REPORT_QUERY_MAX);
+        let execute = |part: &Report| Ok(self.block_on(self.client().execute(&part.to_request_line()))?);
+        loop {
+            let replies: Result<Vec<String>, ConnectionError> =
+                request.clone().split_by_ids(ids_max).iter().map(execute).collect();
+            let cause = replies.as_ref().err().and_then(ConnectionError::cause);
+            if ids_max == 1 || !matches!(cause, Some(ErrorCause::LimitExceeded { .. })) {
+                let results = request.parse_responses(&replies?);
+                return Ok(results.map_err(|_| ClientError::Garbled("report not supported by this release"))?);
+            }
+            ids_max = ids_max.div_ceil(4);
+        }
+    }
+
     fn run_query(&self, query: Query) -> Result<QueryResponse, ConnectionError> {
         let client = self.client();
         Ok(match query {
@@ -132,17 +149,7 @@ impl ClusterConnection {
             Query::Transfers { ids } => {
                 QueryResponse::Transfers(self.query_in_chunks(&ids, EVENTS_MAX, Client::lookup_transfers)?)
             }
-            Query::Report { request } => {
-                let replies: Result<Vec<String>, ClientError> =
-                    (request.clone().split_by_ids(ITEMS_PER_REPORT_QUERY_MAX).iter())
-                        .map(|part| self.block_on(self.client().execute(&part.to_request_line())))
-                        .collect();
-                QueryResponse::Report(
-                    request
-                        .parse_responses(&replies?)
-                        .map_err(|_| ClientError::Garbled("report not supported by this release"))?,
-                )
-            }
+            Query::Report { request } => QueryResponse::Report(self.report_in_parts(&request)?),
             Query::Moved { loan, events } => {
                 QueryResponse::Moved(self.block_on(client.loan_event_amounts(loan, &events))?)
             }

@@ -195,6 +195,10 @@ pub(crate) fn error_code_from_status(status: &Status) -> ErrorCode {
 
 /// Returns the error cause in a gRPC status's metadata, if any.
 pub(crate) fn error_cause_from_status(status: &Status) -> Option<Box<ErrorCause>> {
+    // The gRPC library uses this code for a message that is too large.
+    if status.code() == tonic::Code::OutOfRange {
+        return Some(Box::new(ErrorCause::LimitExceeded { limit: crate::MESSAGE_BYTES_MAX as u64 }));
+    }
     ErrorCause::parse(status.metadata().get(ERROR_CAUSE_METADATA_KEY)?.to_str().ok()?).map(Box::new)
 }
 

@@ -3,6 +3,8 @@
 #![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 use crate::fen::{code, run, stderr_text, stdout_text};
+use crate::lender::Lender;
+use crate::nodes::Nodes;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
@@ -206,4 +208,43 @@ fn wrong_fee_is_refunded_to_a_borrower_who_has_settled() {
     bank.fen("loan charge 1 20.00");
     assert_eq!(bank.correct("--loan 1 --fee 10.00 --from 2026-02-25 --approve 2"), ["1 0 -1000 0 created"]);
     assert_eq!(bank.correct("--reverse 2 --approve 3"), ["1 0 1000 0 created"]);
+}
+
+/// The schedules of these loans have twice the size of a message.
+#[test]
+fn long_loans_are_migrated_exported_and_corrected_through_any_node() {
+    let mut nodes = Nodes::new();
+    (1..=3).for_each(|node| nodes.add(node));
+    nodes.run_ok(&["cluster", "init", "--shards", "1", "node-1.toml", "node-2.toml", "node-3.toml"]);
+    let endpoints = nodes.endpoints(&[1, 2, 3]);
+    let lender = Lender::at(["--endpoint", &endpoints[0]]);
+    let columns =
+        ["id", "account", "paid_out_on", "principal", "periods", "annual_rate", "outstanding_principal"];
+    let rows = (101..=140).map(|id| format!("{id},2{id},2026-01-10,360000,360,12,360000\n"));
+    lender.write("loans.csv", &(columns.join(",") + "\n" + &rows.collect::<String>()));
+    let mapping = r#"records = "loans"
+namespace = "old"
+ledger = 156
+product = 2
+as_of = "2026-01-14"
+date_format = "%Y-%m-%d"
+account_code = 1
+contra = { name = "loans taken over", number = 9, code = 3001 }
+[columns]
+"#;
+    lender.write(
+        "loans.toml",
+        &(mapping.to_owned() + &columns.map(|name| format!("{name} = \"{name}\"\n")).concat()),
+    );
+    lender.all(&["import loans.csv --map loans.toml"; 2]);
+    for endpoint in &endpoints {
+        let export =
+            nodes.run_ok(&["export", "--what", "loans", "--as-of", "2026-01-15", "--endpoint", endpoint]);
+        assert_eq!(export.lines().count(), 1 + 42, "{export}");
+    }
+    let correction = "loan correct --disbursed-to 2026-01-10 --annual-rate 6 --from 2026-01-15 --approve 1";
+    let corrected = lender.json(correction);
+    let statuses: Vec<_> =
+        corrected["loans"].as_array().unwrap().iter().map(|loan| &loan["status"]).collect();
+    assert_eq!(statuses, [&json!("created"); 40]);
 }

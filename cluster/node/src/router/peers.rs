@@ -249,7 +249,19 @@ impl ForwardHandler for ShardRouter {
                 Ok(peer_request) => router.serve_peer_request(group, peer_request).await,
             };
             let log_time = log_time.map(|_| router.peer_clock_monitor.log_time().latest());
-            Ok(peer_request::encode_response(log_time, &response))
+            let (response, limit) = (
+                peer_request::encode_response(log_time, &response),
+                StreamKind::ForwardedRequests.body_bytes_max(),
+            );
+            if response.len() <= limit {
+                return Ok(response);
+            }
+            // Sending it would close the connection, which other requests share.
+            let message = format!(
+                "the response has {} bytes, but the limit is {limit}; request fewer items",
+                response.len()
+            );
+            Ok(peer_request::encode_response(log_time, &Err(ServeError::limit_exceeded(limit, message))))
         })
     }
 }
