@@ -2,12 +2,13 @@
 //! separators.
 
 use crate::i18n;
-use comfy_table::{Cell, CellAlignment, ContentArrangement, presets};
 use fen_book::AccountId;
 pub(crate) use fen_terms::shown::{count, currency, decimal, money, plural, unsigned_money};
 pub(crate) use fen_workflows::formatting::{format_balance, format_id, format_total};
 use fen_workflows::loan::{LoanComponent, LoanResponse};
-use std::fmt::Display;
+use std::fmt::{Display, Write as _};
+use std::iter::repeat_n;
+use unicode_width::UnicodeWidthStr as _;
 
 /// A table with one row for each item, built column by column. The header is omitted if all column names are empty.
 pub(crate) struct Table<T> {
@@ -15,10 +16,24 @@ pub(crate) struct Table<T> {
     columns: Vec<Column>,
 }
 
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum CellAlignment {
+    Left,
+    Right,
+}
+
+/// A column's name and cells. They share one string, because a table can have millions of rows.
 struct Column {
-    name: String,
     alignment: CellAlignment,
-    cells: Vec<String>,
+    text: String,
+    ends: Vec<usize>,
+}
+
+impl Column {
+    /// Returns the lines of a cell. Row 0 is the header.
+    fn lines(&self, row: usize) -> std::str::Split<'_, char> {
+        self.text[row.checked_sub(1).map_or(0, |previous| self.ends[previous])..self.ends[row]].split('\n')
+    }
 }
 
 impl<T: Copy> Table<T> {
@@ -43,8 +58,12 @@ impl<T: Copy> Table<T> {
         alignment: CellAlignment,
         mut cell: impl FnMut(T) -> V,
     ) -> Self {
-        let cells = self.items.iter().map(|item| cell(*item).to_string()).collect();
-        self.columns.push(Column { name: name.to_owned(), alignment, cells });
+        let (mut text, mut ends) = (name.to_owned(), vec![name.len()]);
+        for item in &self.items {
+            write!(text, "{}", cell(*item)).expect("writing to a string cannot fail");
+            ends.push(text.len());
+        }
+        self.columns.push(Column { alignment, text, ends });
         self
     }
 
@@ -66,23 +85,25 @@ impl<T: Copy> Table<T> {
 }
 
 fn render_columns(columns: &[Column], row_count: usize) -> String {
-    let cell = |column: &Column, text: &str| Cell::new(text).set_alignment(column.alignment);
-    let mut table = comfy_table::Table::new();
-    table.load_style(presets::NOTHING).set_content_arrangement(ContentArrangement::Disabled);
-    if columns.iter().any(|column| !column.name.is_empty()) {
-        table.set_header(columns.iter().map(|column| cell(column, &column.name)));
-    }
-    for row in 0..row_count {
-        table.add_row(columns.iter().map(|column| cell(column, &column.cells[row])));
-    }
+    let width = |column: &Column| (0..=row_count).flat_map(|row| column.lines(row)).map(str::width).max();
+    let widths: Vec<usize> = columns.iter().filter_map(width).collect();
+    let first_row = usize::from(columns.iter().all(|column| column.ends[0] == 0));
     let mut out = String::new();
-    for line in table.lines() {
-        let line = line.trim_end();
-        if !line.is_empty() {
-            out.push_str("  ");
-            out.push_str(line.strip_prefix(' ').unwrap_or(line));
+    for row in first_row..=row_count {
+        for line in 0..columns.iter().map(|column| column.lines(row).count()).max().unwrap_or(0) {
+            let start = out.len();
+            for (column, width) in columns.iter().zip(&widths) {
+                let text = column.lines(row).nth(line).unwrap_or_default();
+                // A column without any text is one space wide.
+                let padding = width.max(&1) - text.width();
+                let before = if column.alignment == CellAlignment::Right { padding } else { 0 };
+                out.extend(repeat_n(' ', 2 + before));
+                out.push_str(text);
+                out.extend(repeat_n(' ', padding - before));
+            }
+            out.truncate(start + out[start..].trim_end().len());
+            out.push('\n');
         }
-        out.push('\n');
     }
     out
 }

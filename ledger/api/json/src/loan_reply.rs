@@ -159,9 +159,9 @@ impl LoanResponse {
                 ..Self::from(&book.loan_view(id)?)
             });
         }
-        let (loans, accounts) = (book.loans(), book.accounts());
-        let (view, pricing) = (loans.view(id, accounts)?, loans.pricing(id, accounts)?);
-        let loan = loans.loan(id, accounts)?;
+        let loans = book.loans();
+        let loan = loans.loan(id, book.accounts())?;
+        let (view, pricing) = (loans.view_of(&loan), loans.pricing_of(&loan));
         let migrated = loan.events.first().and_then(|event| {
             if let EventKind::Migrate { balances, .. } = &event.kind { Some(balances) } else { None }
         });

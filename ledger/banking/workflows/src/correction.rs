@@ -26,7 +26,7 @@ use fen_ledger::search::{Bounds, SEARCH_LIMIT_MAX};
 use fen_ledger::statement::LINES_MAX;
 use fen_ledger::{Body, Direction, Period, TransferSearch, control_role, loan_posting};
 use fen_terms::{Day, Rate, RateBasis};
-use std::collections::BTreeMap;
+use std::collections::HashMap;
 use std::num::NonZeroU64;
 use std::panic::resume_unwind;
 use std::thread;
@@ -168,23 +168,24 @@ fn run(
         }
         return finish(books, &mut drafts, number);
     }
-    let mut results = Vec::new();
-    let first_draws: Vec<_> = find_first_draws(books, &correction.loans.loans)?.into_iter().collect();
-    for round in first_draws.chunks(CONCURRENT_PREVIEWS * LOANS_PER_PREVIEW) {
-        let batches: Vec<_> = thread::scope(|scope| {
+    let first_draws = find_first_draws(books, &correction.loans.loans)?;
+    let (mut results, mut drafted) = (Vec::new(), Vec::<Draft>::new());
+    // Each round posts the drafts of the previous one. Between rounds, no clone of the book exists.
+    for round in first_draws.chunks(CONCURRENT_PREVIEWS * LOANS_PER_PREVIEW).chain([&[][..]]) {
+        thread::scope(|scope| {
             let spawn = |batch| scope.spawn(move || draft_loans(books, correction, batch, number));
             let threads: Vec<_> = round.chunks(LOANS_PER_PREVIEW).map(spawn).collect();
-            threads
-                .into_iter()
-                .map(|thread| thread.join().unwrap_or_else(|panic| resume_unwind(panic)))
-                .collect()
-        });
-        for drafts in batches {
-            for command in drafts?.chunks_mut(LOANS_PER_COMMAND) {
+            for command in drafted.chunks_mut(LOANS_PER_COMMAND) {
                 results.extend(finish(books, command, number)?);
             }
-        }
+            drafted.clear();
+            for thread in threads {
+                drafted.extend(thread.join().unwrap_or_else(|panic| resume_unwind(panic))?);
+            }
+            Ok::<(), ConnectionError>(())
+        })?;
     }
+    results.sort_by_key(|result| result.loan);
     Ok(results)
 }
 
@@ -220,15 +221,17 @@ impl Selection {
 }
 
 /// Returns the date of the first draw or the migration of the listed loans, or else of all loans. The postings have it
-/// even for loans that are settled and retired.
+/// even for loans that are settled and retired. The loans are in order of creation, so neighbours share their pages in memory.
 fn find_first_draws(
     books: &dyn Connection,
     listed: &[LoanNumber],
-) -> Result<BTreeMap<LoanNumber, Day>, ConnectionError> {
-    let mut found = BTreeMap::new();
+) -> Result<Vec<(LoanNumber, Day)>, ConnectionError> {
+    let mut found = Vec::new();
     for loan in listed {
         let first = books.loan_postings(*loan, Direction::OldestFirst, 1)?;
-        found.insert(*loan, first.first().and_then(explicit_value_date).ok_or_else(|| missing_loan(*loan))?);
+        let first =
+            first.first().and_then(|posting| Some((explicit_value_date(posting)?, posting.timestamp)));
+        found.push((*loan, first.ok_or_else(|| missing_loan(*loan))?));
     }
     let is_opening = |(operation, _): &(&WriteOperation, u16)| {
         listed.is_empty() && [WriteOperation::Disburse, WriteOperation::MigrateLoan].contains(operation)
@@ -245,18 +248,22 @@ fn find_first_draws(
             if let Some(fault) = page.faults.first() {
                 return Err(ConnectionError::Unreachable(fault.to_string()));
             }
-            for posting in page.transfers.iter().filter(|posting| posting.is_loan_posting()) {
-                let Some(day) = explicit_value_date(posting) else { continue };
-                let first = found.entry(LoanNumber(posting.user_data_128)).or_insert(day);
-                *first = day.min(*first);
-            }
+            let mut draws: Vec<_> =
+                page.transfers.iter().filter(|posting| posting.is_loan_posting()).collect();
+            draws.dedup_by_key(|posting| (posting.user_data_128, explicit_value_date(posting)));
+            found.extend(draws.into_iter().filter_map(|posting| {
+                Some((LoanNumber(posting.user_data_128), (explicit_value_date(posting)?, posting.timestamp)))
+            }));
             cursor = next;
             if cursor.is_none() {
                 break;
             }
         }
     }
-    Ok(found)
+    found.sort_unstable();
+    found.dedup_by_key(|(loan, _)| *loan);
+    found.sort_by_key(|(_, (_, timestamp))| *timestamp);
+    Ok(found.into_iter().map(|(loan, (day, _))| (loan, day)).collect())
 }
 
 fn missing_loan(loan: LoanNumber) -> ConnectionError {
@@ -283,7 +290,7 @@ fn read_loans(
             product: ProductNumber(case.product_id.0),
             ledger: case.ledger,
             branch: case.branch,
-            after: before.clone(),
+            after: None,
             before,
             events: Vec::new(),
             is_reversal: false,
@@ -356,7 +363,8 @@ struct Draft {
     ledger: u32,
     branch: String,
     before: LoanResponse,
-    after: LoanResponse,
+    /// The loan in the last preview.
+    after: Option<LoanResponse>,
     events: Vec<DraftEvent>,
     /// Whether the events take back an earlier correction, which calls for no compensation.
     is_reversal: bool,
@@ -365,6 +373,10 @@ struct Draft {
 }
 
 impl Draft {
+    fn after(&self) -> &LoanResponse {
+        self.after.as_ref().unwrap_or(&self.before)
+    }
+
     fn event_id(&self, number: u64, step: Step) -> u128 {
         let name = format!("correction {number} {}", step as u8);
         let hash = Uuid::new_v5(&Uuid::from_u128(self.loan.get()), name.as_bytes());
@@ -455,7 +467,7 @@ impl Draft {
 
     /// Returns whether the loan had ended before a wrong rate, never had it, or was settled for too little.
     fn is_unaffected(&self) -> bool {
-        let (before, after) = (&self.before, &self.after);
+        let (before, after) = (&self.before, self.after());
         let [DraftEvent { operation, status: Some(status), .. }] = &self.events[..] else { return false };
         if !matches!(operation.act, LoanAction::Reschedule(_)) {
             return false;
@@ -480,8 +492,8 @@ impl Draft {
             return;
         }
         let positive = |amount: i128| (amount > 0).then(|| Amount::new(amount.unsigned_abs()));
-        let penalties = self.difference(|cost| cost.penalties.0).min(self.after.balances.penalties.0);
-        let fees = self.difference(|cost| cost.fees.0).min(self.after.overdue.fees.0);
+        let penalties = self.difference(|cost| cost.penalties.0).min(self.after().balances.penalties.0);
+        let fees = self.difference(|cost| cost.fees.0).min(self.after().overdue.fees.0);
         for (step, kind, rise) in
             [(Step::WaivePenalties, ChargeKind::Penalty, penalties), (Step::WaiveFees, ChargeKind::Fee, fees)]
         {
@@ -489,7 +501,7 @@ impl Draft {
                 self.add(step, None, LoanAction::Waive { event_id: 0, forgive: Some((kind, amount)) });
             }
         }
-        if let Some(amount) = positive(self.after.overpaid.0 - self.before.overpaid.0) {
+        if let Some(amount) = positive(self.after().overpaid.0 - self.before.overpaid.0) {
             self.add(Step::Refund, None, LoanAction::Refund { account_id: AccountId::default(), amount });
         }
     }
@@ -504,7 +516,7 @@ impl Draft {
         let cost = |loan: &LoanResponse| -> i128 {
             loan.instalments.iter().map(|row| part(&row.due) - part(&row.waived)).sum()
         };
-        cost(&self.after) - cost(&self.before)
+        cost(self.after()) - cost(&self.before)
     }
 
     fn rejection(&self) -> Option<&'static str> {
@@ -567,8 +579,11 @@ fn preview_drafts(books: &dyn Connection, drafts: &mut [&mut Draft]) -> Result<(
     if drafts.is_empty() {
         return Ok(());
     }
+    let is_too_much = |error: &ConnectionError| {
+        matches!(error.cause(), Some(ErrorCause::SpansShards | ErrorCause::LimitExceeded { .. }))
+    };
     let preview = match books.preview(Body::Loans(LoanCommand::Orders(operations(drafts)).encode())) {
-        Err(error) if drafts.len() > 1 && matches!(error.cause(), Some(ErrorCause::SpansShards)) => {
+        Err(error) if drafts.len() > 1 && is_too_much(&error) => {
             // A shard serves ranges of slots.
             drafts.sort_by_key(|draft| home(draft.account).slot());
             let half = drafts.len().div_ceil(2);
@@ -580,10 +595,9 @@ fn preview_drafts(books: &dyn Connection, drafts: &mut [&mut Draft]) -> Result<(
         return Err(ConnectionError::Unreachable("the preview has no results of loan events".to_owned()));
     };
     record_statuses(drafts, outcomes.iter().map(|outcome| outcome.status));
-    for after in preview.loans {
-        if let Some(draft) = drafts.iter_mut().find(|draft| draft.before.id == after.id) {
-            draft.after = after;
-        }
+    let mut loans: HashMap<_, _> = preview.loans.into_iter().map(|loan| (loan.id.clone(), loan)).collect();
+    for draft in drafts {
+        draft.after = loans.remove(&draft.before.id).or(draft.after.take());
     }
     Ok(())
 }

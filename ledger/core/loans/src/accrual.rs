@@ -4,6 +4,7 @@ use crate::contract::Contract;
 use crate::money::Money;
 use crate::rational::{integer_to_rational, money_to_rational, ratio};
 use fen_terms::{Accruing, Day, DayCount, Factor, Percent, Rate, RateBasis, Span};
+use num_bigint::BigInt;
 use num_rational::BigRational;
 use num_traits::{ToPrimitive, Zero};
 
@@ -117,27 +118,32 @@ pub(crate) fn accrual_parameters(contract: &Contract, rate: Rate) -> Accruing {
     Accruing { rate, day_count: contract.terms.day_count, accrual: contract.terms.accrual }
 }
 
-/// Returns the interest per unit of overdue principal, which always accrues daily.
+/// Returns the interest per unit of overdue principal, which always accrues daily. The fraction is not reduced.
 pub(crate) fn overdue_interest_factor(contract: &Contract, rate: &Rate, from: Day, to: Day) -> BigRational {
     if to <= from {
         return BigRational::zero();
     }
-    let percent = ratio(rate.percent.numerator(), rate.percent.denominator()) / integer_to_rational(100);
-    match rate.basis {
-        RateBasis::Daily => percent * integer_to_rational(from.days_until(to)),
-        RateBasis::Annual => match contract.terms.day_count {
-            DayCount::Thirty360 | DayCount::BondBasis | DayCount::EurobondBasis => {
-                percent * integer_to_rational(from.days_until(to)) / integer_to_rational(360)
-            }
-            DayCount::Thirty365 => {
-                percent * integer_to_rational(from.days_until(to)) / integer_to_rational(365)
-            }
+    let days = u64::from(from.days_until(to).unsigned_abs());
+    let (elapsed, whole) = match (rate.basis, contract.terms.day_count) {
+        (RateBasis::Daily, _) => (days, 1),
+        (RateBasis::Annual, DayCount::Thirty360 | DayCount::BondBasis | DayCount::EurobondBasis) => {
+            (days, 360)
+        }
+        (RateBasis::Annual, DayCount::Thirty365) => (days, 365),
+        (
+            RateBasis::Annual,
             day_count @ (DayCount::Actual365
             | DayCount::Actual360
             | DayCount::ActualActual
-            | DayCount::Actual364) => percent * year_fraction(day_count, from, to),
-        },
-    }
+            | DayCount::Actual364),
+        ) => {
+            let years = day_count.year_fraction(from, to);
+            (years.numerator, years.denominator)
+        }
+    };
+    let (numerator, denominator) =
+        (BigInt::from(rate.percent.numerator()), BigInt::from(rate.percent.denominator()));
+    BigRational::new_raw(numerator * elapsed, denominator * whole * 100_u32)
 }
 
 /// Rounds an exact, non-negative interest amount to money using the product's rule. This is the only rounding
@@ -163,11 +169,6 @@ pub(crate) fn calculate_provision(principal: Money, rate: Percent) -> Money {
     let share =
         money_to_rational(principal) * ratio(rate.numerator(), rate.denominator()) / integer_to_rational(100);
     Money::new(share.ceil().to_integer().to_i128().expect("a share of an amount does not exceed the amount"))
-}
-
-fn year_fraction(day_count: DayCount, from: Day, to: Day) -> BigRational {
-    let fraction = day_count.year_fraction(from, to);
-    ratio(fraction.numerator, fraction.denominator)
 }
 
 #[cfg(test)]

@@ -64,7 +64,7 @@ fn best_class_and_stage_in_probation(
 pub fn watch_period_end(state: &LoanLifecycle<'_>, product: &Product) -> Option<Day> {
     let months = i32::from(product.watch.unwrap_or_default().months);
     // A fully repaid loan is not on watch.
-    let watched = state.watched.filter(|_| state.outstanding().principal.is_positive())?;
+    let watched = state.watched.filter(|_| state.outstanding_principal().is_positive())?;
     if !state.posting_behaviour.starts_probation_at_first_due_date() || months == 0 {
         return watched.since.plus_months(months);
     }

@@ -72,6 +72,27 @@ pub struct Loan {
     pub event_behaviours: EventBehaviourVersions,
 }
 
+/// The due date and the unpaid principal and interest of each row that has fallen due.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct UnpaidInstalments(Vec<(Day, Money)>);
+
+impl UnpaidInstalments {
+    /// Returns those of a loan that are due on or before a day.
+    pub fn of(state: &LoanLifecycle<'_>, today: Day) -> Self {
+        let rows = state.rows.iter().filter(|row| row.due_on <= today);
+        Self(rows.map(|row| (row.due_on, row.outstanding_principal() + row.outstanding().interest)).collect())
+    }
+
+    fn total_through(&self, day: Day) -> Money {
+        self.0.iter().filter(|(due_on, _)| *due_on <= day).map(|(_, unpaid)| *unpaid).sum()
+    }
+
+    fn exceeds(&self, other: &Self, since: Option<Day>) -> bool {
+        let mut days = self.0.iter().map(|(day, _)| *day).filter(|day| since < Some(*day));
+        days.any(|day| self.total_through(day) > other.total_through(day))
+    }
+}
+
 impl Loan {
     /// Appends an event that is accepted under a behaviour version.
     pub fn push_event(&mut self, event: Event, behaviour: Behaviour) {
@@ -88,8 +109,13 @@ impl Loan {
 
     /// Returns whether the newest event is a backdated rate, term or schedule that makes more fall due by some day up to
     /// `today`. The borrower would then be late with an amount that was never billed. The loan is compared with its
-    /// later events, and also without them, because their payments can hide the difference.
-    pub fn last_event_raises_billed_instalments(&self, today: Day) -> bool {
+    /// later events, and also without them, because their payments can hide the difference. `known` is what the loan leaves
+    /// unpaid without and with the event, if the caller has folded both.
+    pub fn last_event_raises_billed_instalments(
+        &self,
+        today: Day,
+        known: Option<[&UnpaidInstalments; 2]>,
+    ) -> bool {
         use EventKind::{ChangePeriods, ChangeRate, Reamortise, Restructure};
         let Some(change) = self.events.last().filter(|event| {
             event.effective_on < today
@@ -105,7 +131,8 @@ impl Loan {
             self.raises_unpaid_instalments(before, after, None, today)
         };
         let until_change = self.events_through(change.effective_on);
-        raises(&until_change) || (until_change.len() < self.events.len() && raises(&self.events))
+        known.map_or_else(|| raises(&self.events), |[before, after]| after.exceeds(before, None))
+            || (until_change.len() < self.events.len() && raises(&until_change))
     }
 
     /// Returns whether the events `after` leave more unpaid than those `before`, on a due date that follows `since` and
@@ -117,17 +144,8 @@ impl Loan {
         since: Option<Day>,
         today: Day,
     ) -> bool {
-        let (Ok(before), Ok(after)) = (self.replay_events(before, today), self.replay_events(after, today))
-        else {
-            return false;
-        };
-        let unpaid_by = |state: &LoanLifecycle<'_>, day: Day| -> Money {
-            let rows = state.rows.iter().filter(|row| row.due_on <= day);
-            rows.map(|row| row.outstanding().principal + row.outstanding().interest).sum()
-        };
-        let mut days =
-            after.rows.iter().map(|row| row.due_on).filter(|day| since < Some(*day) && *day <= today);
-        days.any(|day| unpaid_by(&after, day) > unpaid_by(&before, day))
+        let unpaid = |events| Some(UnpaidInstalments::of(&self.replay_events(events, today).ok()?, today));
+        unpaid(before).zip(unpaid(after)).is_some_and(|(before, after)| after.exceeds(&before, since))
     }
 
     /// Folds some or all of the loan's events, each under its own behaviour version.

@@ -145,6 +145,12 @@ impl ScheduleRow {
         parts
     }
 
+    /// Returns the principal in [`Self::outstanding`].
+    #[inline]
+    pub fn outstanding_principal(&self) -> Money {
+        self.due.principal - self.paid.principal - self.waived.principal - self.written_off.principal
+    }
+
     /// Returns the fees not yet earned by a day: the unpaid instalment fee of an instalment that is not due
     /// yet, and the written-off part of that fee.
     #[inline]

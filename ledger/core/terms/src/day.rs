@@ -254,7 +254,14 @@ pub const fn days_in_month(year: i32, month: u32) -> u32 {
 impl fmt::Display for Day {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (year, month, day) = self.ymd();
-        write!(f, "{year:04}-{month:02}-{day:02}")
+        // Three padded numbers would take several times as long, and a schedule has many dates.
+        let mut digits = year.unsigned_abs() * 10_000 + month * 100 + day;
+        let mut text = *b"0000-00-00";
+        for digit in text.iter_mut().rev().filter(|byte| **byte == b'0') {
+            *digit += (digits % 10).to_le_bytes()[0];
+            digits /= 10;
+        }
+        f.write_str(str::from_utf8(&text).map_err(|_| fmt::Error)?)
     }
 }
 

@@ -107,18 +107,17 @@ fn regular_spans(
     let mut from = disbursed_on;
     let mut due_days =
         first_due_on.into_iter().chain(DueDays::after(first_due_on.unwrap_or(disbursed_on), period));
-    (0..periods)
-        .map(|index| {
-            let due = due_days.next().ok_or(TermsStatus::DueDateOutOfRange)?;
-            let span = if index == 0 {
-                Span::first_period(from, due, period)
-            } else {
-                Span::regular_period(from, due, period)
-            };
-            from = due;
-            Ok(span)
-        })
-        .collect()
+    let mut spans = Vec::with_capacity(periods.into());
+    for index in 0..periods {
+        let due = due_days.next().ok_or(TermsStatus::DueDateOutOfRange)?;
+        spans.push(if index == 0 {
+            Span::first_period(from, due, period)
+        } else {
+            Span::regular_period(from, due, period)
+        });
+        from = due;
+    }
+    Ok(spans)
 }
 
 fn spans_from_due_dates(

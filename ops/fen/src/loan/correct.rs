@@ -1,7 +1,7 @@
 //! `fen loan correct`: previews or posts the correction of the bank's error on many loans.
 
 use crate::document::{self, DocumentOptions};
-use crate::exit::{Exit, Failure, print_result};
+use crate::exit::{Exit, Failure, print_json, print_text};
 use crate::ids::{parse_day, parse_id_or_iban, parse_typed_id};
 use crate::print::{self, Table};
 use crate::{i18n, preview};
@@ -10,6 +10,7 @@ use fen_book::{LoanNumber, ProductNumber};
 use fen_terms::Day;
 use fen_workflows::correction::{self, CorrectedLoan, Correction, Mistake, Outcome, Selection};
 use fen_workflows::input;
+use serde::{Serialize, Serializer};
 use serde_json::json;
 use std::collections::BTreeMap;
 use std::num::NonZeroU64;
@@ -125,16 +126,27 @@ pub(crate) fn correct_loans(arguments: &CorrectLoansArguments, json: bool) -> Re
         Some(number) if left == 0 => translate_line!("cli-loan-correction-posted", number = number.get()),
         Some(number) => translate_line!("cli-loan-correction-incomplete", number = number.get(), left),
     };
-    let to_json = |loan: &CorrectedLoan| {
-        json!({
+    if json {
+        print_json(&BTreeMap::from([("loans", loans.iter().map(JsonRow).collect::<Vec<_>>())]))?;
+    } else {
+        print_text(&(format_differences(&loans) + &conclusion))?;
+    }
+    Ok(if left == 0 { Exit::Success } else { Exit::Rejected })
+}
+
+/// Converts a loan only while it is written, because a book has millions.
+struct JsonRow<'a>(&'a CorrectedLoan);
+
+impl Serialize for JsonRow<'_> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let Self(loan) = self;
+        let row = json!({
             "loan_id": loan.loan.to_string(), "account_id": loan.account.to_string(), "ledger": loan.ledger,
             "interest": loan.interest.to_string(), "charges": loan.charges.to_string(),
             "refund": loan.refund.to_string(), "status": status_name(&loan.outcome),
-        })
-    };
-    let result = json!({"loans": loans.iter().map(to_json).collect::<Vec<_>>()});
-    print_result(json, &result, &(format_differences(&loans) + &conclusion))?;
-    Ok(if left == 0 { Exit::Success } else { Exit::Rejected })
+        });
+        row.serialize(serializer)
+    }
 }
 
 const fn status_name(outcome: &Outcome) -> &'static str {
@@ -157,29 +169,29 @@ fn format_differences(loans: &[CorrectedLoan]) -> String {
             i18n::rejection_message(status).map_or_else(|| status.replace('_', " "), str::to_owned)
         }
     };
-    let (mut rows, mut totals) = (Vec::new(), BTreeMap::<u32, [i128; 3]>::new());
+    let amounts = |loan: &CorrectedLoan| [loan.interest, loan.charges, loan.refund];
+    let mut totals = BTreeMap::<u32, [i128; 3]>::new();
     for loan in loans {
-        let amounts = [loan.interest, loan.charges, loan.refund];
-        totals
-            .entry(loan.ledger)
-            .or_default()
-            .iter_mut()
-            .zip(amounts)
-            .for_each(|(sum, amount)| *sum += amount);
-        let texts =
-            [print::format_id(loan.loan.get()), print::account_name(loan.account), describe(&loan.outcome)];
-        rows.push((texts, amounts.map(|amount| print::money(loan.ledger, amount))));
+        let sums = totals.entry(loan.ledger).or_default();
+        sums.iter_mut().zip(amounts(loan)).for_each(|(sum, amount)| *sum += amount);
     }
-    for (ledger, sums) in totals {
-        let texts = [text!("cli-loan-correction-total").to_owned(), print::currency(ledger), String::new()];
-        rows.push((texts, sums.map(|sum| print::money(ledger, sum))));
-    }
-    Table::of(&rows)
-        .text(text!("cli-common-loan"), |([loan, ..], _)| loan)
-        .text(text!("cli-common-account"), |([_, account, _], _)| account)
-        .number(text!("cli-common-interest"), |(_, [interest, ..])| interest)
-        .number(text!("cli-loan-correction-charges"), |(_, [_, charges, _])| charges)
-        .number(text!("cli-loan-correction-refund"), |(_, [.., refund])| refund)
-        .text("", |([.., note], _)| note)
+    let rows = loans.iter().map(|loan| (loan.ledger, Some(loan)));
+    let (totals, total) = (&totals, text!("cli-loan-correction-total"));
+    let money = |part: usize| {
+        move |(ledger, loan): (u32, Option<&CorrectedLoan>)| {
+            print::money(ledger, loan.map_or(totals[&ledger], amounts)[part])
+        }
+    };
+    Table::of(rows.chain(totals.keys().map(|ledger| (*ledger, None))))
+        .text(text!("cli-common-loan"), |(_, loan)| {
+            loan.map_or_else(|| total.to_owned(), |loan| print::format_id(loan.loan.get()))
+        })
+        .text(text!("cli-common-account"), |(ledger, loan)| {
+            loan.map_or_else(|| print::currency(ledger), |loan| print::account_name(loan.account))
+        })
+        .number(text!("cli-common-interest"), money(0))
+        .number(text!("cli-loan-correction-charges"), money(1))
+        .number(text!("cli-loan-correction-refund"), money(2))
+        .text("", |(_, loan)| loan.map_or_default(|loan| describe(&loan.outcome)))
         .render_or("")
 }

@@ -72,7 +72,6 @@ fn prefault_buffer<T: Clone + Default>(buffer: &mut Vec<T>) {
 }
 
 /// The tail of the journal. See the module documentation.
-#[derive(Clone)]
 pub struct Tail {
     open_chunk: Chunk,
     open_chunk_index: ChunkIndex,
@@ -82,6 +81,32 @@ pub struct Tail {
     /// An empty chunk whose memory is already mapped, usually that of an evicted one. Using it avoids page faults.
     spare_chunk: Option<(Chunk, ChunkIndex)>,
     last_transfer_timestamp: Timestamp,
+}
+
+impl Clone for Tail {
+    /// A preview appends to its clone, so the buffers keep their capacity. It needs no spare chunk.
+    fn clone(&self) -> Self {
+        let Chunk { number, records, touches, slots, part_posts } = &self.open_chunk;
+        Self {
+            open_chunk: Chunk {
+                number: *number,
+                records: clone_with_capacity(records),
+                touches: clone_with_capacity(touches),
+                slots: clone_with_capacity(slots),
+                part_posts: part_posts.clone(),
+            },
+            open_chunk_index: self.open_chunk_index.clone(),
+            full_chunks: self.full_chunks.clone(),
+            spare_chunk: None,
+            ..*self
+        }
+    }
+}
+
+fn clone_with_capacity<T: Clone>(buffer: &Vec<T>) -> Vec<T> {
+    let mut clone = Vec::with_capacity(buffer.capacity());
+    clone.extend_from_slice(buffer);
+    clone
 }
 
 impl Tail {

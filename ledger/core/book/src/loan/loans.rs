@@ -23,6 +23,7 @@ use fen_loans::position::{compute_loan_position, next_position_change_date};
 use fen_loans::product::Product;
 use fen_loans::product_status::ProductStatus;
 pub use fen_loans::record::Loan;
+use fen_loans::record::UnpaidInstalments;
 use fen_loans::status::LoanStatus;
 use fen_loans::unbilled::{ProductUnbilledInterest, UnbilledAccrual};
 use fen_terms::{Day, Rate};
@@ -443,13 +444,14 @@ impl Loans {
             if loan.line.is_none() { CompactLoanTerms::from_contract(&loan.contract, product) } else { None };
         Ok(LoanEvaluation {
             position: compute_loan_position(&state_of, product, &loan.provision_rates, as_of),
-            exposure: if is_derecognised { Money::ZERO } else { state_of.outstanding().principal },
+            exposure: if is_derecognised { Money::ZERO } else { state_of.outstanding_principal() },
             next_processing_day: next_position_change_date(&state_of, product, as_of),
             compact_state: compact_terms
                 .and_then(|compact_terms| CompactLoanState::from_lifecycle(&state_of, &compact_terms, as_of)),
             unbilled_interest: state_of.unbilled_accrual(product, as_of),
             subsidy_cap_used: state_of.subsidy_reserved(),
             oldest_unpaid_due_date: state_of.oldest_unpaid_due_date(),
+            unpaid_instalments: UnpaidInstalments::of(&state_of, as_of),
         })
     }
 
@@ -674,4 +676,5 @@ pub(crate) struct LoanEvaluation {
     pub(crate) subsidy_cap_used: Money,
     /// The due date of the oldest unsettled row, if the loan is open.
     pub(crate) oldest_unpaid_due_date: Option<Day>,
+    pub(crate) unpaid_instalments: UnpaidInstalments,
 }

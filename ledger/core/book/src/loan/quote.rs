@@ -100,7 +100,7 @@ impl Loans {
                 let mut attempts = self.announced_rates_for(loan).attempts(closing, None).into_iter();
                 attempts.find_map(|(on, rate)| {
                     let repriced = self.loan_with_rate_change(loan, on, rate);
-                    repriced.filter(|loan| !loan.last_event_raises_billed_instalments(closing))
+                    repriced.filter(|loan| !loan.last_event_raises_billed_instalments(closing, None))
                 })
             };
             while let Some(repriced) = reprice(loan) {
@@ -126,7 +126,11 @@ impl Loans {
 
     /// Returns a loan's pricing details as of the business date, if the loan exists.
     pub fn pricing(&self, id: LoanNumber, accounts: &Accounts) -> Option<LoanPricing> {
-        let loan = &self.loan(id, accounts)?;
+        self.loan(id, accounts).map(|loan| self.pricing_of(&loan))
+    }
+
+    /// Returns a loan's pricing details as of the business date.
+    pub fn pricing_of(&self, loan: &Loan) -> LoanPricing {
         let (product, path, today) = (self.product_of(loan), self.announced_rates_for(loan), self.today());
         let (reference, margin) = (path.reference_rate_on(today), path.margin());
         let mut pricing = LoanPricing { reference, margin, ..LoanPricing::default() };
@@ -137,6 +141,6 @@ impl Loans {
             pricing.sale_price = state.sale_price.map(|sale| sale.price);
             pricing.sale_gain = state.sale_price.map(|sale| sale.gain);
         }
-        Some(pricing)
+        pricing
     }
 }

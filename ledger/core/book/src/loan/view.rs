@@ -167,7 +167,7 @@ impl Loans {
     }
 
     /// Returns a loan as of the business date.
-    pub(crate) fn view_of(&self, loan: &Loan) -> LoanView {
+    pub fn view_of(&self, loan: &Loan) -> LoanView {
         let lifecycle = self.lifecycle(loan);
         let as_of = self.today();
         let outstanding = lifecycle.outstanding();

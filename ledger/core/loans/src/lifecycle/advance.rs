@@ -124,8 +124,8 @@ impl LoanLifecycle<'_> {
         }
         let due = self.rows.iter().filter(|row| row.due_on <= on);
         let due_keys: Vec<u32> = due.clone().map(|row| row.key).collect();
-        let charges: Money = due.map(|row| row.outstanding().total() - row.outstanding().principal).sum();
-        let mut unallocated = self.outstanding().principal + charges;
+        let charges: Money = due.map(|row| row.outstanding().total() - row.outstanding_principal()).sum();
+        let mut unallocated = self.outstanding_principal() + charges;
         let mut rest = Money::ZERO;
         for (key, unearned) in self.unearned_interest_by_row(on) {
             if let Some(row) = self.rows.iter_mut().find(|row| row.key == key) {

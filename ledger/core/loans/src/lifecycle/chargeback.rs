@@ -32,7 +32,7 @@ impl LoanLifecycle<'_> {
             } else {
                 row.principal_scheduled_paid() - self.principal_settled_before_draw(row)
             };
-            row.unpaid_credited_principal().min(row.outstanding().principal) - in_advance
+            row.unpaid_credited_principal().min(row.outstanding_principal()) - in_advance
         };
         self.rows.iter().filter(|row| row.due_on > day).map(uncharged).sum::<Money>().clamp_to_non_negative()
     }

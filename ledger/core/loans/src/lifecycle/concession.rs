@@ -84,7 +84,7 @@ impl LoanLifecycle<'_> {
         }
         self.finalise_instalments_before(on.plus_days(1).unwrap_or(on));
         if rest.is_positive() {
-            if kind == WaivedDebtKind::Interest || rest > self.outstanding().principal {
+            if kind == WaivedDebtKind::Interest || rest > self.outstanding_principal() {
                 return Err(LoanStatus::ExceedsOwed);
             }
             // Reject the waiver if advance payments cover the remaining debt: they would pay interest that is never earned.

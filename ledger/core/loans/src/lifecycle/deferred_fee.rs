@@ -57,7 +57,7 @@ impl LoanLifecycle<'_> {
         if fee.is_positive() {
             let future = self.rows.iter().filter(|row| row.kind == RowKind::Instalment && row.due_on > on);
             let instalments =
-                future.map(|row| (row.due_on, row.outstanding().principal.clamp_to_non_negative())).collect();
+                future.map(|row| (row.due_on, row.outstanding_principal().clamp_to_non_negative())).collect();
             self.fee_amortisations.push(FeeAmortisation { fee, drawn_on: on, instalments });
         }
     }
@@ -88,7 +88,7 @@ impl LoanLifecycle<'_> {
             return Money::ZERO;
         }
         let loss = self.loss_date_and_principal();
-        let (day, principal) = loss.unwrap_or_else(|| (as_of, self.outstanding().principal));
+        let (day, principal) = loss.unwrap_or_else(|| (as_of, self.outstanding_principal()));
         if !principal.is_positive() || (self.sold.is_some() && loss.is_none()) {
             return Money::ZERO;
         }

@@ -52,6 +52,7 @@ impl LoanLifecycle<'_> {
         let offset = self.instalments_before_bullet();
         let current = self.first_instalment_due_after(on);
         let deferred_before = self.planned_interest_of_billing_row(current);
+        self.rows.reserve(after.len().saturating_sub(before.len()));
         for (index, planned) in after.iter().filter(is_instalment).enumerate() {
             let ordinal = index.saturating_add(offset);
             if ordinal >= first_affected {

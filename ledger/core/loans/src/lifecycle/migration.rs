@@ -125,7 +125,7 @@ impl LoanLifecycle<'_> {
         let future = || self.rows.iter().filter(|row| row.due_on > cut_over);
         let prepaid = future().map(|row| row.due.principal).sum::<Money>() - principal;
         require(principal.is_zero() || (principal.is_positive() && future().next().is_some()))?;
-        self.settle_past_principal(self.outstanding().principal - prepaid, cut_over)?;
+        self.settle_past_principal(self.outstanding_principal() - prepaid, cut_over)?;
         if prepaid.is_zero() {
             return Ok(());
         }
@@ -180,7 +180,7 @@ impl LoanLifecycle<'_> {
                 require(row.pay(component, paid[component], row.due_on.min(cut_over)) == paid[component])?;
             }
         }
-        self.settle_past_principal(self.outstanding().principal, cut_over)
+        self.settle_past_principal(self.outstanding_principal(), cut_over)
     }
 
     /// Makes the principal that was repaid equal to the amount drawn less `outstanding`, and dates the repayments.

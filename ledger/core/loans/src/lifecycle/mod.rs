@@ -397,7 +397,7 @@ impl<'a> LoanLifecycle<'a> {
         // If a backdated event of a newer behaviour version precedes this draw, the draw's original result no
         // longer holds, so it uses the newer version.
         self.event_behaviour = self.event_behaviour.max(self.posting_behaviour);
-        if !self.outstanding().principal.is_positive() {
+        if !self.outstanding_principal().is_positive() {
             self.watched = None;
             self.fee_amortisations.clear();
         }
@@ -430,6 +430,11 @@ impl<'a> LoanLifecycle<'a> {
     /// Returns the outstanding amounts over all rows.
     pub fn outstanding(&self) -> Parts {
         self.rows.iter().map(ScheduleRow::outstanding).sum()
+    }
+
+    /// Returns the principal in [`Self::outstanding`].
+    pub fn outstanding_principal(&self) -> Money {
+        self.rows.iter().map(ScheduleRow::outstanding_principal).sum()
     }
 
     /// Returns the total amount disbursed.
@@ -500,7 +505,7 @@ impl<'a> LoanLifecycle<'a> {
         let ends_period = |row: &ScheduleRow| row.kind == RowKind::Instalment && row.due_on == latest;
         let is_last_day = latest > day
             && self.event_behaviour.keeps_settlement_final()
-            && (self.outstanding().principal.is_zero()
+            && (self.outstanding_principal().is_zero()
                 || self.rows.iter().any(ends_period)
                 || self.has_billed_in_current_period(day));
         let day = if is_last_day { latest } else { day };

@@ -245,7 +245,7 @@ impl LoanLifecycle<'_> {
                     && self.rows.iter().all(|row| {
                         row.key == key
                             || row.kind != RowKind::Instalment
-                            || row.outstanding().principal.is_zero()
+                            || row.outstanding_principal().is_zero()
                     });
                 if let Some(row) = self.rows.get_mut(index) {
                     let target = match row.level {
@@ -452,7 +452,7 @@ impl LoanLifecycle<'_> {
             |row: &&ScheduleRow| row.kind == RowKind::Instalment && row.due_status_on(on) == Age::InAdvance;
         let is_scheduled_only = self.event_behaviour.prepays_only_scheduled_principal();
         let unpaid = |row: &ScheduleRow| {
-            row.outstanding().principal
+            row.outstanding_principal()
                 - if is_scheduled_only { row.unpaid_credited_principal() } else { Money::ZERO }
         };
         self.rows.iter().filter(future).map(unpaid).sum::<Money>().clamp_to_non_negative()

@@ -13,7 +13,6 @@ use crate::status::LoanStatus;
 use fen_primitives::behaviour::Behaviour;
 use fen_terms::{Day, Rate, Span, Terms, Timing, spans};
 use num_rational::BigRational;
-use num_traits::Zero;
 
 impl LoanLifecycle<'_> {
     /// Returns the start of the schedule that contains an instalment.
@@ -186,12 +185,12 @@ impl LoanLifecycle<'_> {
     pub(crate) fn preserve_paid_principal(&mut self) {
         let mut excess_total = Money::ZERO;
         for row in &mut self.rows {
-            let excess = (-row.outstanding().principal).clamp_to_non_negative();
+            let excess = (-row.outstanding_principal()).clamp_to_non_negative();
             row.due.principal += excess;
             excess_total += excess;
         }
         for row in self.rows.iter_mut().rev().filter(|row| row.kind == RowKind::Instalment) {
-            let part = row.outstanding().principal.clamp_to_non_negative().min(excess_total);
+            let part = row.outstanding_principal().clamp_to_non_negative().min(excess_total);
             row.due.principal -= part;
             excess_total -= part;
         }
@@ -325,22 +324,25 @@ impl LoanLifecycle<'_> {
     /// Accrues penalty interest up to a day, at the product's multiple of the rate. On days when overdue
     /// principal already accrues ordinary interest, only the excess over the ordinary rate is charged.
     pub(crate) fn accrue_penalty_interest(&mut self, to: Day) {
-        let is_overdue = |row: &ScheduleRow| row.due_on < to && row.outstanding().principal.is_positive();
+        let is_overdue = |row: &ScheduleRow| row.due_on < to && row.outstanding_principal().is_positive();
         let Some(multiple) = self.contract.penalty_multiple.filter(|_| self.rows.iter().any(is_overdue))
         else {
             return;
         };
-        let full_multiple = crate::rational::ratio(multiple.numerator(), multiple.denominator());
-        let excess_multiple = (&full_multiple - crate::rational::ratio(1, 1)).max(BigRational::zero());
+        let full_multiple = multiple.numerator();
+        let excess_multiple = full_multiple.saturating_sub(multiple.denominator());
         let (aged_to, rate) = (self.penalties_accrued_to, self.rate_on(to));
         let ordinary_until = self.overdue_accrues_until().min(to);
         for row in self.rows.iter_mut().filter(|row| is_overdue(row)) {
-            let (overdue, from) = (row.outstanding().principal, row.due_on.max(aged_to));
+            let (overdue, from) = (row.outstanding_principal(), row.due_on.max(aged_to));
             let intervals =
-                [(from, ordinary_until, &excess_multiple), (from.max(ordinary_until), to, &full_multiple)];
-            for (from, to, multiple) in intervals.into_iter().filter(|(from, to, _)| from < to) {
-                let factor = accrual::overdue_interest_factor(self.contract, &rate, from, to);
-                let interest = crate::rational::money_to_rational(overdue) * factor * multiple;
+                [(from, ordinary_until, excess_multiple), (from.max(ordinary_until), to, full_multiple)];
+            for (from, to, times) in intervals.into_iter().filter(|(from, to, _)| from < to) {
+                let (part, whole) =
+                    accrual::overdue_interest_factor(self.contract, &rate, from, to).into_raw();
+                // Reducing a fraction is slow, and the sum is reduced anyway.
+                let interest =
+                    BigRational::new_raw(part * overdue.get() * times, whole * multiple.denominator());
                 row.add_penalty_interest(self.contract, interest);
             }
         }

@@ -86,7 +86,7 @@ impl LoanLifecycle<'_> {
             row.paid.principal.is_positive()
                 || row.paid.interest > row.paid_early.interest
                 || row.has_waived_debt()
-                || self.outstanding().principal.is_zero()
+                || self.outstanding_principal().is_zero()
                 || self.is_period_closed(first, row)
                 || self.has_days_past_due_fallen(row, on)
                 || self.has_new_fixed_rate_from(on)
@@ -164,7 +164,7 @@ impl LoanLifecycle<'_> {
         let is_repaid = self.contract.interest_on == InterestOn::Balance
             && !self.is_settled_early
             && !self.is_interest_fixed()
-            && self.outstanding().principal.is_zero();
+            && self.outstanding_principal().is_zero();
         let current = self
             .current_instalment_index(on)
             .filter(|_| is_repaid && self.event_behaviour.keeps_settlement_final());

@@ -89,7 +89,7 @@ impl LoanLifecycle<'_> {
             first_moved_due_date,
             principal_grace_periods,
         } = schedule;
-        if !self.outstanding().principal.is_positive() {
+        if !self.outstanding_principal().is_positive() {
             return Err(LoanStatus::NothingOwed);
         }
         if self.has_interest_in_advance(on) {
@@ -290,7 +290,7 @@ impl LoanLifecycle<'_> {
             .rows
             .iter()
             .filter(|row| (from..=on).contains(&row.due_on))
-            .map(|row| row.outstanding().principal)
+            .map(ScheduleRow::outstanding_principal)
             .sum();
         let factor = accrual::overdue_interest_factor(self.contract, &self.rate_on(on), on, tomorrow);
         accrual::round_interest(

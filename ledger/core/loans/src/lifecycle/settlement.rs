@@ -86,7 +86,7 @@ impl LoanLifecycle<'_> {
     /// earlier one billed again after a further draw reopened it.
     fn interest_paid_twice(&self, on: Day) -> Vec<(u32, Money)> {
         let Some(current) =
-            self.current_instalment_index(on).filter(|_| self.outstanding().principal.is_positive())
+            self.current_instalment_index(on).filter(|_| self.outstanding_principal().is_positive())
         else {
             return Vec::new();
         };
@@ -126,7 +126,7 @@ impl LoanLifecycle<'_> {
     /// balance.
     fn paying_dues_reduces_interest(&self, on: Day) -> bool {
         let is_due = |row: &ScheduleRow| {
-            row.due_status_on(on) != Age::InAdvance && row.outstanding().principal.is_positive()
+            row.due_status_on(on) != Age::InAdvance && row.outstanding_principal().is_positive()
         };
         self.contract.behaviour.exempts_dues_on_settlement_day()
             && self.contract.interest_on == InterestOn::Balance
@@ -313,7 +313,7 @@ impl LoanLifecycle<'_> {
         let is_repaid = self.event_behaviour.ends_fixed_interest_with_principal()
             && self.is_interest_fixed()
             && !self.is_settled_early
-            && self.outstanding().principal.is_zero()
+            && self.outstanding_principal().is_zero()
             && self.rows.iter().any(bills_later);
         if !is_repaid {
             return rest;
@@ -334,7 +334,7 @@ impl LoanLifecycle<'_> {
             && self.contract.interest_on == InterestOn::Schedule
             && !self.is_settled_early
             && self.current_instalment_index(on).is_some()
-            && self.outstanding().principal.is_zero()
+            && self.outstanding_principal().is_zero()
             && (future.all(|row| row.due.interest.is_zero())
                 || (self.outstanding().total().is_zero() && self.unearned_interest_paid(on).is_zero()));
         if is_repaid {

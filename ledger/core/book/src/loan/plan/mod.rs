@@ -27,7 +27,7 @@ use fen_loans::control::{Position, Role, control_account};
 use fen_loans::event::{Event, EventId, EventKind};
 use fen_loans::money::Money;
 use fen_loans::product::Product;
-use fen_loans::record::Loan;
+use fen_loans::record::{Loan, UnpaidInstalments};
 use fen_loans::status::LoanStatus as Status;
 use fen_loans::unbilled::UnbilledAccrual;
 use fen_terms::Day;
@@ -423,7 +423,11 @@ impl LoanPlanner<'_> {
             });
         }
         let mut loan = self.loans.loan_at(slot, self.accounts);
-        self.check_state_allows_event(&loan, operation, on, amount)?;
+        let unpaid_before = {
+            let state = self.loans.lifecycle(&loan);
+            self.check_state_allows_event(&loan, &state, operation, on, amount)?;
+            UnpaidInstalments::of(&state, today)
+        };
         let kind = event_kind(&operation.act, amount).ok_or(Status::RescheduleMustNameOne)?;
         let within_limits = self.check_new_terms(&loan, &kind, on);
         loan.push_event(self.build_event(operation, on, kind), self.loans.behaviour);
@@ -436,7 +440,10 @@ impl LoanPlanner<'_> {
         // A change that is impossible is reported before one that the product does not allow.
         within_limits?;
         if self.loans.behaviour.protects_billed_instalments()
-            && loan.last_event_raises_billed_instalments(today)
+            && loan.last_event_raises_billed_instalments(
+                today,
+                Some([&unpaid_before, &evaluation.unpaid_instalments]),
+            )
         {
             return Err(Status::RaisesBilledInstalments);
         }

@@ -14,6 +14,7 @@ impl LoanPlanner<'_> {
     pub(super) fn check_state_allows_event(
         &self,
         loan: &Loan,
+        state: &LoanLifecycle<'_>,
         operation: &LoanOperation,
         on: Day,
         amount: Money,
@@ -21,7 +22,6 @@ impl LoanPlanner<'_> {
         if loan.events.is_empty() {
             return Err(Status::EventMustNotPrecedeDisbursement);
         }
-        let state = self.loans.lifecycle(loan);
         let action = &operation.act;
         let is_sale = matches!(action, LoanAction::Sell { .. } | LoanAction::SellAt { .. });
         let derecognises = is_sale || matches!(action, LoanAction::ChargeOff | LoanAction::WriteOff);
@@ -60,8 +60,8 @@ impl LoanPlanner<'_> {
         if is_sale && !self.loans.product_of(loan).funders.is_empty() {
             return Err(Status::LoanHasFunders);
         }
-        self.check_waived_charge_is_unpaid(loan, &state, action)?;
-        check_amount_against_history(&state, action, amount, self.loans.behaviour)?;
+        self.check_waived_charge_is_unpaid(loan, state, action)?;
+        check_amount_against_history(state, action, amount, self.loans.behaviour)?;
         self.check_backdated_refund_or_chargeback(loan, action, on, amount)?;
         check_reschedule_field_combination(action)
     }
