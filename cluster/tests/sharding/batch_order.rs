@@ -114,7 +114,7 @@ async fn long_batches_of_dependent_events_end() {
         };
         Request::Transfers((first_id..).zip(0..count).map(payment).collect())
     };
-    clusters.expect(around(10_000, 3_000, 301), &[SHORT; 3_000]).await;
+    clusters.expect(around(10_000, 3_000, 301), &vec![SHORT; 3_000]).await;
     clusters.expect(around(20_000, 150, 100), &[CREATED; 150]).await;
     clusters.finish().await;
 }

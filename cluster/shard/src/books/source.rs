@@ -666,7 +666,7 @@ fn marks_of_records(events: &[Transfer], actions: &[SourceShardAction], marks: &
             SourceShardAction::NeedsPayeeAccountCode | SourceShardAction::Reject(_) => {}
             SourceShardAction::PostOrVoidReservation => follows.push(*is_marked),
             SourceShardAction::SameShardTransfer | SourceShardAction::PayToOtherShard(_) => {
-                follows.push(*is_marked || is_behind)
+                follows.push(*is_marked || is_behind);
             }
             SourceShardAction::ReserveOnBothShards(_) => {
                 reserving_payers.insert(event.debit_account_id);

@@ -145,9 +145,9 @@ impl EventOrder for CommandOrder<'_> {
     fn takes_effect(&mut self, book: &Book, chain: Range<usize>, rejection: Option<(usize, Status)>) -> bool {
         let is_plain = |index: usize| {
             let event = &self.events[index];
-            !event.flags.intersects(BALANCING_FLAGS)
-                && !is_condition(event)
-                && !(self.follows[index] && needs_earlier_events(event))
+            !(event.flags.intersects(BALANCING_FLAGS)
+                || is_condition(event)
+                || (self.follows[index] && needs_earlier_events(event)))
         };
         (rejection.is_none() && self.open.held.is_empty() && chain.clone().all(is_plain))
             || self.decide(book, chain, rejection)
