@@ -248,3 +248,45 @@ contra = { name = "loans taken over", number = 9, code = 3001 }
         corrected["loans"].as_array().unwrap().iter().map(|loan| &loan["status"]).collect();
     assert_eq!(statuses, [&json!("created"); 40]);
 }
+
+/// A reversal has two events for each loan, so these loans need more than one command.
+#[test]
+fn correction_of_many_loans_is_reversed() {
+    let bank = Bank::lending_at("18");
+    let draw = |id: u32| {
+        json!({"id": 10_000 + id, "loan_id": id, "product_id": 7, "account_id": 1, "amount": "1200",
+            "annual_rate": "18", "periods": 2})
+    };
+    bank.exec(&json!({"op": "disburse", "events": (4..=600).map(draw).collect::<Vec<_>>()}));
+    let before = bank.loan(600)["instalments"].clone();
+    for arguments in ["--product 7 --annual-rate 12 --from 2026-02-15 --approve 1", "--reverse 1 --approve 2"]
+    {
+        assert_eq!(bank.fen(&format!("loan correct {arguments} --json")).matches("created").count(), 600);
+        assert_eq!(bank.loan(600)["instalments"] == before, arguments.starts_with("--reverse"));
+    }
+}
+
+/// The payer has no other funds, so the second payment needs the reversal of the first.
+#[test]
+fn payment_is_moved_between_loans_on_three_shards() {
+    let mut nodes = Nodes::new();
+    nodes.add(1);
+    nodes.run_ok(&["cluster", "init", "--shards", "3", "node-1.toml"]);
+    let lender = Lender::at(["--endpoint", &nodes.endpoints(&[1])[0]]);
+    for loan in 3..=5 {
+        lender.ok(&format!("account open 100{loan} --currency CNY"));
+        lender.ok(&format!(
+            "loan disburse 100{loan} 1200.00 --product 2 --loan {loan} --annual-rate 0 --periods 12"
+        ));
+    }
+    lender.all(&["account open 2000 --currency CNY", "pay 10 2000 4.00"]);
+    for wrong in 1..=4 {
+        lender.ok(&format!("loan repay {wrong} 1.00 --from 2000 --id 90{wrong}"));
+    }
+    for wrong in 1..=4 {
+        lender.ok(&format!("loan correct --payment 90{wrong} --to-loan 5 --approve {wrong}"));
+        assert_eq!((lender.principal_paid(wrong), lender.balance(2000)), (json!("0"), 0));
+    }
+    assert_eq!(lender.principal_paid(5), "400");
+    lender.ok("verify");
+}

@@ -36,6 +36,7 @@ pub use mapping::is_loan_mapping;
 use mapping::{Column, LoanMapping};
 use sheet::WrongTotal;
 use source::{SourceLoan, read_batches};
+use std::panic::resume_unwind;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::mpsc::sync_channel;
@@ -207,19 +208,21 @@ impl Run<'_> {
         let has_figures =
             self.mapping.columns.keys().any(|key| *key > Column::Paid || *key == Column::OverdueSince);
         let (mapping, product) = (self.mapping, (is_dry_run || has_figures).then_some(&product));
-        // The next batches are read and tried out while the real ledger writes one.
+        // The next batches are read and tried out, each on its own thread, while the real ledger writes one.
         thread::scope(|scope| {
             let (sender, batches) = sync_channel(2);
             let reader = scope.spawn(move || {
                 read_batches(files, mapping, |loans| {
-                    let trial = product.map(|product| try_out(mapping, &loans, product)).transpose()?;
+                    let trial = scope
+                        .spawn(move || (product.map(|product| try_out(mapping, &loans, product)), loans));
                     // The receiver is gone only after an error, which is the one that is reported.
-                    sender.send((loans, trial)).map_err(|_| ImportError::new(InputError::Empty))
+                    sender.send(trial).map_err(|_| ImportError::new(InputError::Empty))
                 })
             });
-            for (mut loans, trial) in batches {
+            for batch in batches {
+                let (trial, mut loans) = batch.join().unwrap_or_else(|panic| resume_unwind(panic));
                 if let Some(trial) = trial {
-                    loans = self.keep_agreeing(loans, trial)?;
+                    loans = self.keep_agreeing(loans, trial?)?;
                 }
                 if is_dry_run {
                     self.summary.created_count += loans.len() as u64;
@@ -227,7 +230,7 @@ impl Run<'_> {
                     self.post(&loans, today > as_of.plus_days(1))?;
                 }
             }
-            reader.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)).map(drop)
+            reader.join().unwrap_or_else(|panic| resume_unwind(panic)).map(drop)
         })
     }
 

@@ -5,7 +5,7 @@ use crate::control::Position;
 use crate::event::{Event, EventKind};
 use crate::event_behaviours::EventBehaviourVersions;
 use crate::lifecycle::LoanLifecycle;
-use crate::money::Money;
+use crate::money::{Component, Money};
 use crate::status::LoanStatus;
 use crate::unbilled::UnbilledAccrual;
 use fen_primitives::behaviour::Behaviour;
@@ -80,7 +80,12 @@ impl UnpaidInstalments {
     /// Returns those of a loan that are due on or before a day.
     pub fn of(state: &LoanLifecycle<'_>, today: Day) -> Self {
         let rows = state.rows.iter().filter(|row| row.due_on <= today);
-        Self(rows.map(|row| (row.due_on, row.outstanding_principal() + row.outstanding().interest)).collect())
+        Self(
+            rows.map(|row| {
+                (row.due_on, row.outstanding_principal() + row.outstanding_of(Component::Interest))
+            })
+            .collect(),
+        )
     }
 
     fn total_through(&self, day: Day) -> Money {
@@ -100,6 +105,12 @@ impl Loan {
             self.event_behaviours.record(event.sequence, behaviour);
         }
         self.events.push(event);
+    }
+
+    /// Returns the event that would draw a credit line in full on its opening date.
+    pub fn full_draw(&self) -> Option<Event> {
+        let kind = EventKind::Disburse { amount: self.line? };
+        Some(Event { id: 0, effective_on: self.opened_on, sequence: 0, kind })
     }
 
     /// Returns the events that take effect on or before a date.
@@ -146,6 +157,28 @@ impl Loan {
     ) -> bool {
         let unpaid = |events| Some(UnpaidInstalments::of(&self.replay_events(events, today).ok()?, today));
         unpaid(before).zip(unpaid(after)).is_some_and(|(before, after)| after.exceeds(&before, since))
+    }
+
+    /// Folds all events. If the newest one also takes effect last, the fold continues from `earlier`, the state
+    /// [after](LoanLifecycle::after_events) the others.
+    pub fn replay_from<'a>(
+        &'a self,
+        earlier: Option<LoanLifecycle<'a>>,
+        as_of: Day,
+    ) -> Result<LoanLifecycle<'a>, LoanStatus> {
+        let earlier = earlier.filter(|state| state.contract.subsidy_room == self.contract.subsidy_room);
+        let last =
+            self.events.last().filter(|last| self.events.iter().all(|event| event.order() <= last.order()));
+        let Some((mut state, last)) = earlier.zip(last) else {
+            return self.replay_events(&self.events, as_of);
+        };
+        let state = state.apply(last, &self.event_behaviours).map(|()| state.advanced_to(as_of));
+        debug_assert_eq!(
+            state,
+            self.replay_events(&self.events, as_of),
+            "a continued fold equals a whole one"
+        );
+        state
     }
 
     /// Folds some or all of the loan's events, each under its own behaviour version.

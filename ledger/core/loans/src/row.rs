@@ -145,10 +145,21 @@ impl ScheduleRow {
         parts
     }
 
+    /// Returns one component of [`Self::outstanding`].
+    #[inline]
+    pub fn outstanding_of(&self, component: Component) -> Money {
+        let subsidised = if component == Component::Interest { self.subsidised } else { Money::ZERO };
+        self.due[component]
+            - self.paid[component]
+            - self.waived[component]
+            - self.written_off[component]
+            - subsidised
+    }
+
     /// Returns the principal in [`Self::outstanding`].
     #[inline]
     pub fn outstanding_principal(&self) -> Money {
-        self.due.principal - self.paid.principal - self.waived.principal - self.written_off.principal
+        self.outstanding_of(Component::Principal)
     }
 
     /// Returns the fees not yet earned by a day: the unpaid instalment fee of an instalment that is not due
@@ -254,7 +265,7 @@ impl ScheduleRow {
     /// Pays up to `limit` of one component on a day, and returns the amount paid.
     #[inline]
     pub fn pay(&mut self, component: Component, limit: Money, on: Day) -> Money {
-        let amount = self.outstanding()[component].clamp_to_non_negative().min(limit);
+        let amount = self.outstanding_of(component).clamp_to_non_negative().min(limit);
         self.paid[component] += amount;
         match self.due_status_on(on) {
             Age::PastDue => self.paid_late[component] += amount,

@@ -5,7 +5,7 @@
 //! and compound interest. This equals a spreadsheet's `XIRR`, and the European Union's annual percentage rate
 //! except that the latter uses equal months.
 //!
-//! **Method.** The daily discount factor is found by bisection on fixed-point integers with 62 fractional
+//! **Method.** The daily discount factor is bracketed by the secant method and found by bisection, on fixed-point integers with 62 fractional
 //! bits, so the result is the same on every machine. Its error before rounding is less than a billionth of a
 //! per cent. **Not supported, by design.** Floats, and a rate for a borrower who repays less than they
 //! received.
@@ -29,6 +29,8 @@ const BISECTION_TOLERANCE: u128 = 1 << 10;
 
 /// The interval width below which both bounds are likely to round to the same cost.
 const ROUNDING_WIDTH: u128 = FIXED_POINT_ONE >> 24;
+
+const SECANT_STEPS_MAX: u32 = 8;
 
 const DAYS_PER_YEAR: u32 = 365;
 
@@ -63,10 +65,10 @@ impl AnnualCost {
         for (_, amount) in &mut payments {
             *amount = scale_amount(*amount, turnover);
         }
-        let (mut low, mut high) = (DISCOUNT_FACTOR_MIN, FIXED_POINT_ONE);
-        if present_value(&payments, low) >= 0 {
+        if present_value(&payments, DISCOUNT_FACTOR_MIN) >= 0 {
             return None;
         }
+        let (mut low, mut high) = narrow_bounds(&payments).unwrap_or((DISCOUNT_FACTOR_MIN, FIXED_POINT_ONE));
         // The cost falls as the factor rises, so it is known once both bounds round to it.
         while high - low > BISECTION_TOLERANCE
             && (high - low > ROUNDING_WIDTH || cost_in_hundredths(high) != cost_in_hundredths(low))
@@ -87,6 +89,27 @@ impl fmt::Display for AnnualCost {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}.{:02}", self.0 / 100, self.0 % 100)
     }
+}
+
+/// Estimates the discount factor by the secant method, and returns close bounds if it lies between them.
+fn narrow_bounds(payments: &[(Day, i128)]) -> Option<(u128, u128)> {
+    let point = |factor: u128| {
+        (DISCOUNT_FACTOR_MIN..=FIXED_POINT_ONE)
+            .contains(&factor)
+            .then(|| (factor.cast_signed(), present_value(payments, factor)))
+    };
+    let (mut previous, mut last) =
+        (point(FIXED_POINT_ONE)?, point(FIXED_POINT_ONE - FIXED_POINT_ONE / 2_048)?);
+    for _ in 0..SECANT_STEPS_MAX {
+        let step = (last.1 * (last.0 - previous.0)).checked_div(last.1 - previous.1)?;
+        let factor = u128::try_from(last.0 - step).ok()?;
+        if step.unsigned_abs() < ROUNDING_WIDTH {
+            let (low, high) = (factor.checked_sub(ROUNDING_WIDTH / 64)?, factor + ROUNDING_WIDTH / 64);
+            return (point(low)?.1 < 0 && point(high)?.1 >= 0).then_some((low, high));
+        }
+        (previous, last) = (last, point(factor)?);
+    }
+    None
 }
 
 /// Converts a daily discount factor to an annual cost in hundredths of a per cent.
@@ -120,7 +143,8 @@ fn present_value(payments: &[(Day, i128)], daily_discount: u128) -> i128 {
             if known.0 != days {
                 *known = (days, fixed_point_power(daily_discount, days));
             }
-            sum = (sum * known.1.cast_signed()) >> FRACTION_BITS;
+            sum = (i128::from(i64::try_from(sum).unwrap_or(i64::MAX)) * narrow(known.1).cast_signed())
+                >> FRACTION_BITS;
         }
         sum += amount;
         later = Some(*on);
@@ -128,14 +152,19 @@ fn present_value(payments: &[(Day, i128)], daily_discount: u128) -> i128 {
     sum
 }
 
+/// Returns a value of at most one unchanged. The compiler then multiplies it as one word instead of two.
+fn narrow(value: u128) -> u128 {
+    value & u128::from(u64::MAX >> 1)
+}
+
 /// Raises a fixed-point value of at most one to an integer power.
 fn fixed_point_power(mut base: u128, mut exponent: u32) -> u128 {
     let mut result = FIXED_POINT_ONE;
     while exponent > 0 {
         if exponent % 2 == 1 {
-            result = (result * base) >> FRACTION_BITS;
+            result = (narrow(result) * narrow(base)) >> FRACTION_BITS;
         }
-        base = (base * base) >> FRACTION_BITS;
+        base = (narrow(base) * narrow(base)) >> FRACTION_BITS;
         exponent /= 2;
     }
     result

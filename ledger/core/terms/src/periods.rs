@@ -132,19 +132,19 @@ fn spans_from_due_dates(
         return Err(TermsStatus::PeriodMustNotBeZero);
     }
     let mut from = disbursed_on;
-    (due_dates.iter().enumerate())
-        .map(|(index, due)| {
-            if *due <= from {
-                return Err(TermsStatus::DueDatesMustRise);
-            }
-            let mut span = Span::between_due_dates(from, *due, period);
-            if let (0, Some(period)) = (index, period) {
-                span.charged = Span::first_period(from, *due, period).charged;
-            }
-            from = *due;
-            Ok(span)
-        })
-        .collect()
+    let mut spans = Vec::with_capacity(due_dates.len());
+    for (index, due) in due_dates.iter().enumerate() {
+        if *due <= from {
+            return Err(TermsStatus::DueDatesMustRise);
+        }
+        let mut span = Span::between_due_dates(from, *due, period);
+        if let (0, Some(period)) = (index, period) {
+            span.charged = Span::first_period(from, *due, period).charged;
+        }
+        spans.push(span);
+        from = *due;
+    }
+    Ok(spans)
 }
 
 #[cfg(test)]

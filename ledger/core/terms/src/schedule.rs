@@ -4,7 +4,7 @@
 //! The part of an instalment that is not interest is principal, and the last instalment takes the remainder,
 //! so the principal parts always add up.
 
-use crate::day::Day;
+use crate::day::{Day, DueDays, PeriodUnit};
 use crate::draws::{ScheduledDraw, schedule_draws};
 pub use crate::instalment::{Instalment, RowKind};
 use crate::level::ExactFraction;
@@ -12,7 +12,7 @@ use crate::money::Money;
 use crate::period_interest::{PeriodInterest, PrincipalBalances};
 use crate::periods::Span;
 use crate::plain::Plain;
-use crate::terms::{Amortisation, LaterDraws, Terms, TermsStatus};
+use crate::terms::{Amortisation, LaterDraws, Terms, TermsStatus, Timing};
 use num_bigint::BigUint;
 
 /// A repayment schedule. The principal parts add up to the loan amount, and the last `outstanding` is zero.
@@ -40,12 +40,24 @@ pub fn schedule(terms: &Terms) -> Result<Schedule, TermsStatus> {
 
 /// Calculates the schedule with machine integers, if possible.
 fn fast_path_schedule(terms: &Terms) -> Option<Schedule> {
-    let plain = Plain::of(terms)?;
+    let plain = Plain::of(terms).or_else(|| Plain::of(&with_regular_timing(terms)?))?;
     let mut rows = vec![Instalment::EMPTY; plain.row_count()];
     plain.rows(terms.principal, terms.disbursed_on, &mut rows)?;
     let total_interest = rows.iter().try_fold(Money::ZERO, |sum, row| sum.checked_add(row.interest))?;
     let total = total_interest.checked_add(terms.principal)?;
     Some(Schedule { instalments: rows, total_interest, total })
+}
+
+/// Returns the same terms with regular timing, if their listed due dates give the same periods. A rescheduled loan has such dates.
+fn with_regular_timing(terms: &Terms) -> Option<Terms> {
+    let Timing::Dates { due_dates, period: Some(period) } = &terms.timing else { return None };
+    // From the 29th on, a short month makes a listed period count differently.
+    let has_whole_months = period.unit != PeriodUnit::Month || terms.disbursed_on.ymd().2 <= 28;
+    let regular_dates = DueDays::after(terms.disbursed_on, *period).take(due_dates.len());
+    let timing =
+        Timing::Regular { periods: due_dates.len().try_into().ok()?, period: *period, first_due_on: None };
+    (has_whole_months && regular_dates.eq(due_dates.iter().copied()))
+        .then(|| Terms { timing, ..terms.clone() })
 }
 
 /// Calculates the schedule with arbitrary-precision integers. Supports all terms, and is the reference

@@ -6,7 +6,9 @@ use crate::common;
 
 use common::random::{any_terms, plain_terms};
 use common::{loan, money};
-use fen_terms::{Amortisation, Instalment, Plain, RoundingMode, Terms, exact_schedule, schedule};
+use fen_terms::{
+    Amortisation, Instalment, Plain, RoundingMode, Terms, Timing, exact_schedule, schedule, spans,
+};
 use proptest::prelude::*;
 use proptest::strategy::ValueTree;
 
@@ -26,6 +28,16 @@ proptest! {
         if let Some(rows) = fast_path_rows(&terms) {
             prop_assert_eq!(rows, exact_schedule(&terms).unwrap().instalments);
         }
+        prop_assert_eq!(schedule(&terms), exact_schedule(&terms));
+    }
+
+    #[test]
+    fn fast_and_exact_paths_agree_on_listed_due_dates(terms in plain_terms(), is_shifted: bool) {
+        let Timing::Regular { period, .. } = terms.timing else { unreachable!() };
+        let mut due_dates: Vec<_> = spans(&terms).unwrap().iter().map(|span| span.due).collect();
+        let last = due_dates.last_mut().unwrap();
+        *last = last.plus_days(is_shifted.into()).unwrap();
+        let terms = Terms { timing: Timing::Dates { due_dates, period: Some(period) }, ..terms };
         prop_assert_eq!(schedule(&terms), exact_schedule(&terms));
     }
 

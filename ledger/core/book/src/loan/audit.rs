@@ -6,22 +6,20 @@
 //! independently, so loans can be audited in batches while commands continue in between.
 
 use super::loans::Loans;
+use super::parallel::{FOLDS_PER_THREAD_MIN, map_parts};
 use super::register::LoanSlot;
 use crate::ProductNumber;
 use crate::accounts::Accounts;
 use crate::index::to_usize;
+use core::ops::Range;
 use fen_loans::control::{Position, Role, control_account};
 use fen_loans::money::Money;
 use fen_loans::unbilled::{ProductUnbilledInterest, UnbilledAccrual};
 use fen_terms::Day;
 use num_traits::Zero;
 use std::collections::BTreeMap;
-use std::num::NonZero;
-use std::panic::resume_unwind;
-use std::thread;
 
-/// The maximum number of threads that sum loans, and the minimum number of loans per thread.
-const AUDIT_THREADS_MAX: usize = 8;
+/// The fewest loans whose sum is worth a thread.
 const LOANS_PER_THREAD_MIN: usize = 20_000;
 
 /// Totals over a product's loans.
@@ -103,24 +101,14 @@ impl Loans {
 
     /// Returns the loan totals for each product.
     fn totals_by_product(&self, accounts: &Accounts) -> BTreeMap<ProductNumber, ProductLoanTotals> {
-        let loans = self.register.len();
-        let threads = thread::available_parallelism().map_or(1, NonZero::get).min(AUDIT_THREADS_MAX);
-        let loans_per_thread = loans.div_ceil(threads).max(LOANS_PER_THREAD_MIN);
+        let sum = |part: Range<usize>| {
+            self.totals_for_loans(self.register.slots().take(part.end).skip(part.start), accounts)
+        };
         let mut sums = BTreeMap::new();
-        thread::scope(|scope| {
-            let workers: Vec<_> = (0..loans)
-                .step_by(loans_per_thread)
-                .map(|first| {
-                    let slots = self.register.slots().skip(first).take(loans_per_thread);
-                    scope.spawn(move || self.totals_for_loans(slots, accounts))
-                })
-                .collect();
-            for worker in workers {
-                for (id, other) in worker.join().unwrap_or_else(|panic| resume_unwind(panic)) {
-                    sums.entry(id).or_insert_with(ProductLoanTotals::default).merge(&other);
-                }
-            }
-        });
+        for (id, other) in map_parts(0..self.register.len(), LOANS_PER_THREAD_MIN, sum).into_iter().flatten()
+        {
+            sums.entry(id).or_insert_with(ProductLoanTotals::default).merge(&other);
+        }
         sums
     }
 
@@ -174,10 +162,22 @@ impl Loans {
     /// Refolds up to `count` loans, starting at `first` in creation order, and reports those that do not
     /// match their events.
     pub fn audit_loan_states(&self, accounts: &Accounts, first: u32, count: u32) -> Vec<String> {
-        let slots = self.register.slots().skip(to_usize(first)).take(to_usize(count));
-        // Loans that moved to another shard are audited there.
-        let slots = slots.filter(|slot| !self.register.has_moved_to_other_shard(*slot));
-        slots.filter_map(|slot| self.audit_loan(slot, accounts)).collect()
+        self.check_each(first, count, |slot| self.audit_loan(slot, accounts))
+    }
+
+    /// Returns what a check finds in up to `count` loans. Those that moved to another shard are checked there.
+    pub(super) fn check_each<T: Send>(
+        &self,
+        first: u32,
+        count: u32,
+        check: impl Fn(LoanSlot) -> Option<T> + Sync,
+    ) -> Vec<T> {
+        let check_part = |part: Range<usize>| -> Vec<T> {
+            let slots = self.register.slots().take(part.end).skip(part.start);
+            slots.filter(|slot| !self.register.has_moved_to_other_shard(*slot)).filter_map(&check).collect()
+        };
+        let end = to_usize(first.saturating_add(count)).min(self.register.len());
+        map_parts(to_usize(first)..end, FOLDS_PER_THREAD_MIN, check_part).into_iter().flatten().collect()
     }
 
     fn audit_loan(&self, slot: LoanSlot, accounts: &Accounts) -> Option<String> {

@@ -8,7 +8,6 @@ use super::loans::Loans;
 use crate::LoanNumber;
 use crate::accounts::Accounts;
 use crate::behaviour::Behaviour;
-use crate::index::to_usize;
 use crate::quantity::LedgerCode;
 use core::fmt;
 use fen_loans::control::{Position, Role};
@@ -76,13 +75,10 @@ impl fmt::Display for LoanFinding {
 impl Loans {
     /// Reviews up to `count` loans, starting at `first` in creation order.
     pub fn find_loans_needing_review(&self, accounts: &Accounts, first: u32, count: u32) -> Vec<LoanFinding> {
-        let slots = self.register.slots().skip(to_usize(first)).take(to_usize(count));
-        let slots = slots.filter(|slot| !self.register.has_moved_to_other_shard(*slot));
-        let review = |slot| {
+        self.check_each(first, count, |slot| {
             let as_of = self.today().max(self.register.record(slot).position_date());
             self.find_loan_discrepancies(&self.loan_at(slot, accounts), as_of)
-        };
-        slots.filter_map(review).collect()
+        })
     }
 
     fn find_loan_discrepancies(&self, loan: &Loan, as_of: Day) -> Option<LoanFinding> {

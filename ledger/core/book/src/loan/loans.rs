@@ -2,29 +2,25 @@
 
 use super::bank_days::{BankDays, calendar_day};
 use super::catalog::LoanCatalog;
+use super::evaluation::{EVENTS_ARE_VALID, LoanEvaluation};
 use super::order::{LoanAction, LoanOperation, Opening};
 use super::register::{CreditLineState, LoanRecord, LoanRegister, LoanSlot};
 use crate::accounts::Accounts;
 use crate::behaviour::Behaviour;
 use crate::cow::CowMap;
-use crate::home::customer_id_of;
 use crate::index::to_usize;
 use crate::quantity::{AccountId, AccountSlot, BusinessDate, Timestamp};
 use crate::{LoanNumber, ProductNumber};
-use fen_loans::compact::{CompactLoanState, CompactLoanTerms};
+use fen_loans::compact::CompactLoanState;
 use fen_loans::control::{
     ControlAccountSlots, Position, ROLES, Role, control_account, counterparty_product_and_role,
     product_bits_from_account_id, product_bits_from_product_id,
 };
-use fen_loans::event::{Event, EventId};
-use fen_loans::lifecycle::LoanLifecycle;
+use fen_loans::event::EventId;
 use fen_loans::money::Money;
-use fen_loans::position::{compute_loan_position, next_position_change_date};
 use fen_loans::product::Product;
 use fen_loans::product_status::ProductStatus;
 pub use fen_loans::record::Loan;
-use fen_loans::record::UnpaidInstalments;
-use fen_loans::status::LoanStatus;
 use fen_loans::unbilled::{ProductUnbilledInterest, UnbilledAccrual};
 use fen_terms::{Day, Rate};
 use std::collections::{BTreeMap, BTreeSet};
@@ -237,8 +233,7 @@ impl Loans {
             },
             None if self.register.record(slot).compact_state().is_some() => self.rebuild_loan(slot, accounts),
             // The loan is retired.
-            None => (self.rebuild_expanded_loan(slot, accounts))
-                .expect("a loan's events were folded successfully before they were accepted"),
+            None => (self.rebuild_expanded_loan(slot, accounts)).expect(EVENTS_ARE_VALID),
         }
     }
 
@@ -255,10 +250,13 @@ impl Loans {
             .map(|run| (run.control_account_position(), run.unbilled_accrual()));
         let is_compact = run.is_some();
         let (posted_position, unbilled_interest) = run.unwrap_or_default();
+        let events = self.register.events_of(slot, accounts);
+        let first = self.register.first_event_slot(slot).map(|event| *self.register.events.record(event));
+        // The opening of a credit line is not among the events.
+        let has_no_line = is_compact || first.map(|record| record.id) == events.first().map(|event| event.id);
         let line =
-            if is_compact { CreditLineState::None } else { self.register.credit_line_of(slot, accounts) };
-        let opened_on =
-            self.register.first_event_slot(slot).map(|event| self.register.events.record(event).value_date);
+            if has_no_line { CreditLineState::None } else { self.register.credit_line_of(slot, accounts) };
+        let opened_on = first.map(|record| record.value_date);
         Loan {
             id: record.id,
             product_id: agreement.product_id,
@@ -273,7 +271,7 @@ impl Loans {
             },
             is_cancelled: line == CreditLineState::Cancelled,
             opened_on: opened_on.and_then(Day::from_number).unwrap_or(Day::MIN),
-            events: self.register.events_of(slot, accounts),
+            events,
             posted_position,
             unbilled_interest,
             oldest_unpaid_due_date: None,
@@ -299,13 +297,6 @@ impl Loans {
     pub fn applied_operation(&self, id: EventId, accounts: &Accounts) -> Option<(LoanOperation, Timestamp)> {
         let event = self.register.events.find_slot(id)?;
         Some((self.register.operation_at(event, accounts), self.register.events.record(event).timestamp))
-    }
-
-    /// Computes a loan's state as of the business date.
-    pub fn lifecycle<'a>(&self, loan: &'a Loan) -> LoanLifecycle<'a> {
-        let state_of = loan.replay_events(&loan.events, self.today());
-        let state_of = state_of.expect("a loan's events were folded successfully before they were accepted");
-        state_of.with_event_behaviour(self.behaviour).with_posting_behaviour(loan.behaviour)
     }
 
     /// Fills in the fields that an operation omits. A retry takes them from the original operation. Otherwise
@@ -394,21 +385,6 @@ impl Loans {
         Some(())
     }
 
-    /// Evaluates a loan as of a date with the given events, under the current behaviour version.
-    pub(crate) fn evaluate_loan(
-        &self,
-        loan: &Loan,
-        events: &[Event],
-        as_of: Day,
-    ) -> Result<LoanEvaluation, LoanStatus> {
-        Self::evaluate_with_product(loan, self.product_of(loan), events, as_of, self.behaviour)
-    }
-
-    /// Evaluates a loan under the behaviour version with which its position was last posted.
-    pub(crate) fn evaluate_as_posted(&self, loan: &Loan, as_of: Day) -> Result<LoanEvaluation, LoanStatus> {
-        Self::evaluate_with_product(loan, self.product_of(loan), &loan.events, as_of, loan.behaviour)
-    }
-
     /// Schedules loans with funders for the next day-end, so that a newer behaviour version can reallocate
     /// their shares.
     pub(crate) fn schedule_funder_reallocation(&mut self, accounts: &Accounts) {
@@ -427,117 +403,6 @@ impl Loans {
                 self.register.records.get_mut(to_usize(slot)).set_next_processing_day(Some(tomorrow));
                 self.register.update_indexes(slot, &before, accounts);
             }
-        }
-    }
-
-    /// Evaluates a loan under a given product. The loan need not be in the book yet.
-    pub(crate) fn evaluate_with_product(
-        loan: &Loan,
-        product: &Product,
-        events: &[Event],
-        as_of: Day,
-        behaviour: Behaviour,
-    ) -> Result<LoanEvaluation, LoanStatus> {
-        let state_of = loan.replay_events(events, as_of)?.with_posting_behaviour(behaviour);
-        let is_derecognised = state_of.charged_off.is_some() || state_of.sold.is_some();
-        let compact_terms =
-            if loan.line.is_none() { CompactLoanTerms::from_contract(&loan.contract, product) } else { None };
-        Ok(LoanEvaluation {
-            position: compute_loan_position(&state_of, product, &loan.provision_rates, as_of),
-            exposure: if is_derecognised { Money::ZERO } else { state_of.outstanding_principal() },
-            next_processing_day: next_position_change_date(&state_of, product, as_of),
-            compact_state: compact_terms
-                .and_then(|compact_terms| CompactLoanState::from_lifecycle(&state_of, &compact_terms, as_of)),
-            unbilled_interest: state_of.unbilled_accrual(product, as_of),
-            subsidy_cap_used: state_of.subsidy_reserved(),
-            oldest_unpaid_due_date: state_of.oldest_unpaid_due_date(),
-            unpaid_instalments: UnpaidInstalments::of(&state_of, as_of),
-        })
-    }
-
-    /// Evaluates a loan after its last event. If its schedule reclaims subsidy that it had released to the
-    /// borrower's other loans, the claim is limited to what those loans leave of the cap.
-    pub(crate) fn evaluate_within_subsidy_cap(
-        &self,
-        loan: &mut Loan,
-        product: &Product,
-        as_of: Day,
-    ) -> Result<LoanEvaluation, LoanStatus> {
-        let evaluation = Self::evaluate_with_product(loan, product, &loan.events, as_of, self.behaviour)?;
-        let cap = loan.contract.subsidy.and_then(|subsidy| subsidy.borrower_max);
-        let available = cap.map(|cap| self.subsidy_available(loan, cap));
-        match available.filter(|available_max| evaluation.subsidy_cap_used > *available_max) {
-            Some(available_max) if loan.contract.behaviour.reserves_only_scheduled_subsidy() => {
-                loan.contract.subsidy_room = available_max;
-                Self::evaluate_with_product(loan, product, &loan.events, as_of, self.behaviour)
-            }
-            Some(_) | None => Ok(evaluation),
-        }
-    }
-
-    /// Returns the most that a loan can use of its borrower's subsidy cap: its current use plus the unused
-    /// remainder.
-    fn subsidy_available(&self, loan: &Loan, cap: Money) -> Money {
-        let entry = self.products.get(&loan.product_id);
-        let held =
-            entry.and_then(|entry| entry.subsidy_used_by_borrower.get(&customer_id_of(loan.account_id)));
-        loan.subsidy_cap_used + (cap - held.copied().unwrap_or_default()).clamp_to_non_negative()
-    }
-
-    /// Returns the subsidy that a loan may claim after its last event, a further draw or a reschedule. This
-    /// is what the new plan requires, limited by the remainder of the borrower's cap, and never less than it
-    /// could claim before.
-    pub(crate) fn claimable_subsidy(
-        &self,
-        loan: &Loan,
-        product: &Product,
-        on: Day,
-    ) -> Result<Money, LoanStatus> {
-        let allowance = loan.contract.subsidy_room;
-        let Some(cap) = product.subsidy.and_then(|subsidy| subsidy.borrower_max) else {
-            return Ok(allowance);
-        };
-        let available = self.subsidy_available(loan, cap);
-        let subsidy_within = |subsidy_room: Money, events: &[Event]| {
-            let mut contract = loan.contract.clone();
-            contract.subsidy_room = subsidy_room;
-            let state =
-                LoanLifecycle::replay_with_behaviour_versions(&contract, events, &loan.event_behaviours, on)?;
-            Ok::<Money, LoanStatus>(state.rows.iter().map(|row| row.subsidised).sum())
-        };
-        let subsidy_after = |events: &[Event]| {
-            let unbounded = subsidy_within(Money::from_minor(fen_loans::money::MONEY_MAX), events);
-            if !self.behaviour.checks_events_within_subsidy_cap() {
-                return unbounded;
-            }
-            // More subsidy can invalidate an earlier event, such as a waiver of the borrower's part of the interest.
-            Ok(unbounded.or_else(|_| subsidy_within(available, events)).unwrap_or(allowance))
-        };
-        let mut planned = subsidy_after(&loan.events)?;
-        if self.behaviour.allows_subsidy_of_backdated_plan() {
-            let earlier = loan.events_through(on);
-            if earlier.len() < loan.events.len() {
-                planned = planned.max(subsidy_after(&earlier)?);
-            }
-        }
-        Ok(planned.min(available).max(allowance))
-    }
-
-    /// Records a change in a loan's use of its borrower's subsidy cap.
-    pub(crate) fn record_subsidy_usage(
-        &mut self,
-        product_id: ProductNumber,
-        account_id: AccountId,
-        delta: Money,
-    ) {
-        if delta.is_zero() {
-            return;
-        }
-        let entry = self.products.get_mut(&product_id).expect("a loan's product is in the catalog");
-        let held = entry.subsidy_used_by_borrower.entry(customer_id_of(account_id)).or_default();
-        *held += delta;
-        if held.is_zero() {
-            entry.subsidy_used_by_borrower.remove(&customer_id_of(account_id));
         }
     }
 
@@ -660,21 +525,4 @@ impl Loans {
 
 fn loan_opening_of(operation: &LoanOperation) -> &Opening {
     operation.act.opening().expect("only an operation with terms creates a loan")
-}
-
-/// The result of evaluating a loan as of a date.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub(crate) struct LoanEvaluation {
-    pub(crate) position: Position,
-    pub(crate) exposure: Money,
-    pub(crate) next_processing_day: Option<Day>,
-    /// The compact state, if the loan can still be represented by one.
-    pub(crate) compact_state: Option<CompactLoanState>,
-    /// The unbilled interest.
-    pub(crate) unbilled_interest: UnbilledAccrual,
-    /// The part of the borrower's subsidy cap that the loan uses.
-    pub(crate) subsidy_cap_used: Money,
-    /// The due date of the oldest unsettled row, if the loan is open.
-    pub(crate) oldest_unpaid_due_date: Option<Day>,
-    pub(crate) unpaid_instalments: UnpaidInstalments,
 }

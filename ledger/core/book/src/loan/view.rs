@@ -1,12 +1,13 @@
 //! The result of a loan lookup, as of the business date.
 
+use super::evaluation::EVENTS_ARE_VALID;
 use super::loans::Loans;
 use super::order::OriginationData;
 use crate::accounts::Accounts;
 use crate::quantity::{AccountId, Amount};
 use crate::{LoanNumber, ProductNumber};
 use fen_loans::classes::Class;
-use fen_loans::cost::contractual_cash_flows;
+use fen_loans::cost::replay_with_cash_flows;
 use fen_loans::event::{Event, EventId, EventKind};
 use fen_loans::lifecycle::{LoanEventEffect, LoanLifecycle};
 use fen_loans::money::{Component, Money, Parts};
@@ -168,9 +169,11 @@ impl Loans {
 
     /// Returns a loan as of the business date.
     pub fn view_of(&self, loan: &Loan) -> LoanView {
-        let lifecycle = self.lifecycle(loan);
         let as_of = self.today();
+        let (lifecycle, payments_agreed) = replay_with_cash_flows(loan, as_of).expect(EVENTS_ARE_VALID);
+        let lifecycle = self.with_behaviours(loan, lifecycle);
         let outstanding = lifecycle.outstanding();
+        let (owed_today, payoff) = lifecycle.ledger_amounts_owed_and_payoff(as_of);
         let state = if loan.is_cancelled {
             LoanState::Cancelled
         } else if loan.events.is_empty() {
@@ -207,16 +210,16 @@ impl Loans {
                 .sum(),
             paid: lifecycle.rows.iter().map(|row| row.paid).sum(),
             overpaid: lifecycle.overpaid,
-            payoff: lifecycle.payoff(as_of).clamp_to_non_negative(),
+            payoff: payoff.clamp_to_non_negative(),
             accrued: lifecycle.accrued(as_of),
-            owed_today: lifecycle.ledger_amounts_owed_on(as_of),
+            owed_today,
             rate: lifecycle.rate_on(as_of),
             rate_since: lifecycle
                 .rates
                 .array_windows()
                 .rev()
                 .find_map(|[(_, before), (on, after)]| (before != after).then_some(*on)),
-            payments_agreed: contractual_cash_flows(loan, &lifecycle.rows),
+            payments_agreed,
             given_up: amounts_at_write_off(loan, &lifecycle),
             recoverable: loan
                 .events
@@ -259,10 +262,9 @@ fn reported_rows(loan: &Loan, lifecycle: LoanLifecycle<'_>) -> Vec<ScheduleRow> 
 
 /// Returns the amounts owed when the loan was first charged off or written off, excluding future interest.
 fn amounts_at_write_off(loan: &Loan, current: &LoanLifecycle<'_>) -> Option<WriteOffDetails> {
-    let sort_key = |event: &Event| (event.takes_effect_on(), event.sequence);
     let is_write_off = |event: &&Event| matches!(event.kind, EventKind::ChargeOff | EventKind::WriteOff);
-    let first = loan.events.iter().filter(is_write_off).map(sort_key).min()?;
-    let before: Vec<Event> = loan.events.iter().filter(|event| sort_key(event) < first).cloned().collect();
+    let first = loan.events.iter().filter(is_write_off).map(Event::order).min()?;
+    let before: Vec<Event> = loan.events.iter().filter(|event| event.order() < first).cloned().collect();
     let mut lifecycle = loan.replay_events(&before, first.0).ok()?;
     let parts = if current.charged_off.is_none() {
         lifecycle.event_behaviour =
@@ -288,9 +290,7 @@ fn reported_classification(lifecycle: &LoanLifecycle<'_>, product: &Product, as_
 
 /// Returns the schedule that an approved loan would have if its credit line were fully drawn on its opening date.
 fn schedule_if_fully_drawn(loan: &Loan) -> Vec<ScheduleRow> {
-    let Some(amount) = loan.line else { return Vec::new() };
-    let kind = EventKind::Disburse { amount };
-    let full_draw = Event { id: 0, effective_on: loan.opened_on, sequence: 0, kind };
+    let Some(full_draw) = loan.full_draw() else { return Vec::new() };
     let lifecycle = LoanLifecycle::fold(&loan.contract, &[full_draw], loan.opened_on);
     lifecycle.expect("a credit line is opened only with valid terms").rows
 }

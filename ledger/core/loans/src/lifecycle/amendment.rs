@@ -48,7 +48,9 @@ impl LoanLifecycle<'_> {
 
     /// Returns the due dates of all instalments.
     pub fn due_dates(&self) -> Vec<Day> {
-        self.rows.iter().filter(|row| row.kind == RowKind::Instalment).map(|row| row.due_on).collect()
+        let mut dates = Vec::with_capacity(self.rows.len());
+        dates.extend(self.rows.iter().filter(|row| row.kind == RowKind::Instalment).map(|row| row.due_on));
+        dates
     }
 
     /// Rolls a due date to a business day after the previous due date or the disbursement. If the holiday

@@ -113,7 +113,7 @@ impl LoanLifecycle<'_> {
         let component = component_of(charged.kind);
         let row = self.rows.iter_mut().find(|row| row.key == charged.row_key);
         let row = row.ok_or(LoanStatus::ChargeNotFound)?;
-        let waived = unpaid.min(row.outstanding()[component].clamp_to_non_negative());
+        let waived = unpaid.min(row.outstanding_of(component).clamp_to_non_negative());
         charged.waived += waived;
         let parts = Parts::of(component, waived);
         row.waived += parts;
@@ -131,7 +131,7 @@ impl LoanLifecycle<'_> {
         let mut rest = amount;
         for index in 0..self.rows.len() {
             let Some(row) = self.rows.get_mut(index) else { continue };
-            let part = row.outstanding()[component].clamp_to_non_negative().min(rest);
+            let part = row.outstanding_of(component).clamp_to_non_negative().min(rest);
             row.waived[component] += part;
             rest -= part;
             let key = row.key;

@@ -75,7 +75,7 @@ impl LoanLifecycle<'_> {
         for index in 0..self.rows.len() {
             let is_billed = |row: &&ScheduleRow| row.due_on <= on || row.kind == RowKind::Arrears;
             let Some(row) = self.rows.get(index).filter(is_billed) else { continue };
-            let part = row.outstanding()[component].clamp_to_non_negative().min(rest);
+            let part = row.outstanding_of(component).clamp_to_non_negative().min(rest);
             self.waive_on_row(index, Parts::of(component, part), 0);
             rest -= part;
         }

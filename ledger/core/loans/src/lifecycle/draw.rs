@@ -53,10 +53,12 @@ impl LoanLifecycle<'_> {
         let current = self.first_instalment_due_after(on);
         let deferred_before = self.planned_interest_of_billing_row(current);
         self.rows.reserve(after.len().saturating_sub(before.len()));
+        let existing = self.instalment_indices_from(self.schedule_start().prior_instalment_count);
         for (index, planned) in after.iter().filter(is_instalment).enumerate() {
             let ordinal = index.saturating_add(offset);
             if ordinal >= first_affected {
-                self.apply_planned_instalment(ordinal, old.get(index).copied(), planned);
+                let row_index = existing.get(ordinal).copied().unwrap_or(self.rows.len());
+                self.apply_planned_instalment(ordinal, row_index, old.get(index).copied(), planned);
             }
         }
         self.preserve_paid_principal();
@@ -267,15 +269,19 @@ impl LoanLifecycle<'_> {
         Ok(())
     }
 
-    fn apply_planned_instalment(&mut self, ordinal: usize, before: Option<&Instalment>, after: &Instalment) {
+    fn apply_planned_instalment(
+        &mut self,
+        ordinal: usize,
+        index: usize,
+        before: Option<&Instalment>,
+        after: &Instalment,
+    ) {
         let principal = from_schedule_money(after.principal)
             - before.map_or(Money::ZERO, |row| from_schedule_money(row.principal));
         let interest = from_schedule_money(after.interest)
             - before.map_or(Money::ZERO, |row| from_schedule_money(row.interest));
         let is_in_grace = ordinal < usize::from(self.terms.grace.principal);
         let is_level = self.terms.amortisation == Amortisation::EqualInstalment && !is_in_grace;
-        let ordinal = self.schedule_start().prior_instalment_count.saturating_add(ordinal);
-        let index = self.instalment_row_indices().nth(ordinal).unwrap_or(self.rows.len());
         if index == self.rows.len() {
             let row = ScheduleRow::new(self.allocate_row_key(), RowKind::Instalment, after.from, after.due);
             self.rows.push(row);
@@ -293,7 +299,7 @@ impl LoanLifecycle<'_> {
     /// Raises the level (the constant amount) of the last equal instalment to that of the previous one, if it
     /// is planned smaller. The last instalment repays the remaining principal in any case.
     fn raise_last_instalment_amount(&mut self) {
-        let indices: Vec<usize> = self.instalment_row_indices().collect();
+        let indices = self.instalment_indices_from(0);
         let [.., before, last] = indices.as_slice() else { return };
         let before = self.rows.get(*before).map(|row| row.level);
         if let (Some(ConstantAmount::Total(before)), Some(row)) = (before, self.rows.get_mut(*last)) {

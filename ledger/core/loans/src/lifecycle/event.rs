@@ -205,6 +205,11 @@ impl Event {
         let EventKind::Charge { due_on, .. } = self.kind else { return self.effective_on };
         self.effective_on.min(due_on)
     }
+
+    /// Returns the key by which a fold sorts its events.
+    pub fn order(&self) -> (Day, u64) {
+        (self.takes_effect_on(), self.sequence)
+    }
 }
 
 impl LoanLifecycle<'_> {

@@ -24,13 +24,13 @@ impl LoanLifecycle<'_> {
         first: usize,
         rate: Rate,
     ) -> Result<(), LoanStatus> {
-        let indices: Vec<usize> = self.instalment_row_indices().skip(first).collect();
+        let indices = self.instalment_indices_from(first);
         let before: Money = (self.instalment_row_indices().take(first))
             .filter_map(|index| self.rows.get(index))
             .map(ScheduleRow::principal_scheduled)
             .sum();
-        let rows = indices.iter().filter_map(|index| self.rows.get(*index));
-        let settled: Vec<Money> = rows.map(|row| self.principal_settled_before_draw(row)).collect();
+        let rows = indices.iter().map(|index| &self.rows[*index]);
+        let settled: Vec<Money> = rows.clone().map(|row| self.principal_settled_before_draw(row)).collect();
         let principal = self.drawn()
             - self.down_payment_and_prepayment_principal()
             - before
@@ -50,7 +50,7 @@ impl LoanLifecycle<'_> {
             interest: remaining_grace(interest),
             interest_free: remaining_grace(interest_free),
         };
-        let due_dates = indices.iter().filter_map(|index| self.rows.get(*index)).map(|row| row.due_on);
+        let due_dates = rows.map(|row| row.due_on);
         let terms = Terms {
             principal: to_schedule_money(principal),
             rate,

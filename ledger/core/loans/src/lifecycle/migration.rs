@@ -106,7 +106,7 @@ impl LoanLifecycle<'_> {
         for row in self.rows.iter_mut().rev().filter(|row| row.due_on <= cut_over) {
             let is_oldest = Some(row.due_on) == since && row.kind != RowKind::DrawFee;
             for component in Component::ALL {
-                let open = row.outstanding()[component];
+                let open = row.outstanding_of(component);
                 let unpaid = match since {
                     Some(_) if is_oldest => rest[component],
                     Some(since) if row.due_on > since => rest[component].min(open),
@@ -198,7 +198,8 @@ impl LoanLifecycle<'_> {
             self.rows.push(row);
             self.sort_rows();
         }
-        self.principal_movements = vec![(disbursed_on, -self.drawn())];
+        self.principal_movements = Vec::with_capacity(self.rows.len().saturating_add(1));
+        self.principal_movements.push((disbursed_on, -self.drawn()));
         for row in self.rows.iter_mut().filter(|row| row.paid.principal.is_positive()) {
             let (day, excess) = (row.due_on.min(cut_over), row.paid.principal.min(-missing));
             if excess.is_positive() {

@@ -250,6 +250,13 @@ pub struct LoanLifecycle<'a> {
     pub(crate) next_row_key: u32,
 }
 
+/// Returns events in the order in which a fold applies them.
+pub(crate) fn in_order_of_effect(events: &[Event]) -> Vec<&Event> {
+    let mut ordered: Vec<&Event> = events.iter().collect();
+    ordered.sort_by_key(|event| event.order());
+    ordered
+}
+
 impl<'a> LoanLifecycle<'a> {
     /// Computes the loan's state as of a day from its events, given in any order.
     ///
@@ -267,15 +274,28 @@ impl<'a> LoanLifecycle<'a> {
         behaviours: &EventBehaviourVersions,
         as_of: Day,
     ) -> Result<Self, LoanStatus> {
-        let mut ordered: Vec<&Event> = events.iter().collect();
-        ordered.sort_by_key(|event| (event.takes_effect_on(), event.sequence));
+        Ok(Self::after_events(contract, events, behaviours)?.advanced_to(as_of))
+    }
+
+    /// Returns the state right after the last of these events, from which a fold can continue.
+    pub fn after_events(
+        contract: &'a Contract,
+        events: &[Event],
+        behaviours: &EventBehaviourVersions,
+    ) -> Result<Self, LoanStatus> {
         let mut lifecycle = Self::new(contract);
-        for event in ordered {
+        for event in in_order_of_effect(events) {
             lifecycle.apply(event, behaviours)?;
         }
-        lifecycle.accrue_late_charges_to(as_of);
-        lifecycle.recalculate_interest_on_balance(as_of);
         Ok(lifecycle)
+    }
+
+    /// Ends a fold on a day.
+    #[must_use]
+    pub fn advanced_to(mut self, as_of: Day) -> Self {
+        self.accrue_late_charges_to(as_of);
+        self.recalculate_interest_on_balance(as_of);
+        self
     }
 
     /// Returns this state prepared for an event of the given behaviour version, so that the payoff amount is

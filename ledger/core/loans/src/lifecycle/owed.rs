@@ -53,7 +53,7 @@ impl LoanBalanceByDay {
                 *row_position = position;
             }
         }
-        let rows = || order.iter().filter_map(|index| state.rows.get(*index));
+        let rows = || order.iter().map(|index| &state.rows[*index]);
         let settlement_sums = |EarlySettlement { settled_on, principal_by_row_key, .. }: &EarlySettlement| {
             (
                 *settled_on,
@@ -194,8 +194,7 @@ struct FenwickTree {
 impl FenwickTree {
     fn new(amounts: impl Iterator<Item = Money>) -> Self {
         let amounts: Vec<Money> = amounts.collect();
-        let mut tree = vec![Money::ZERO];
-        tree.extend_from_slice(&amounts);
+        let mut tree = [&[Money::ZERO], &amounts[..]].concat();
         for position in 1..tree.len() {
             let sum = tree.get(position).copied().unwrap_or_default();
             if let Some(parent) = tree.get_mut(position.saturating_add(lowest_bit(position))) {

@@ -98,6 +98,13 @@ impl LoanLifecycle<'_> {
         self.rows.iter().enumerate().filter(is_instalment).map(|(index, _)| index)
     }
 
+    /// Returns the row indices of the instalments from the `first` on.
+    pub(crate) fn instalment_indices_from(&self, first: usize) -> Vec<usize> {
+        let mut indices = Vec::with_capacity(self.rows.len());
+        indices.extend(self.instalment_row_indices().skip(first));
+        indices
+    }
+
     /// Makes the instalments due before a day final. Only interest on the balance needs this, because it is
     /// recalculated from the first instalment after every event.
     pub(crate) fn finalise_instalments_before(&mut self, day: Day) {
@@ -113,7 +120,7 @@ impl LoanLifecycle<'_> {
     /// instalments. The last open instalment takes the remainder. With `as_of`, actual balances are used up to that day
     /// and overdue amounts count as paid on it; without, planned balances are used throughout.
     pub(crate) fn recalculate_instalments(&mut self, first: usize, as_of: Option<Day>) {
-        let indices: Vec<usize> = self.instalment_row_indices().collect();
+        let indices = self.instalment_indices_from(0);
         let total = self.drawn() - self.down_payment_and_prepayment_principal();
         let scheduled = |state: &Self, index: &usize| {
             state.rows.get(*index).map_or(Money::ZERO, ScheduleRow::principal_scheduled)

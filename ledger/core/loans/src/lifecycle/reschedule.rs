@@ -345,7 +345,7 @@ impl LoanLifecycle<'_> {
         let schedule_start = self.schedule_start();
         let first_accruing =
             schedule_start.prior_instalment_count.saturating_add(usize::from(self.terms.grace.interest_free));
-        let indices: Vec<usize> = self.instalment_row_indices().skip(first.max(first_accruing)).collect();
+        let indices = self.instalment_indices_from(first.max(first_accruing));
         for index in indices {
             let Some(row) = self.rows.get(index) else { continue };
             let Some(span) = &row.span else { continue };
@@ -432,7 +432,7 @@ impl LoanLifecycle<'_> {
         if target_count <= first {
             return Err(LoanStatus::PeriodsMustExceedPast);
         }
-        let indices: Vec<usize> = self.instalment_row_indices().collect();
+        let indices = self.instalment_indices_from(0);
         if target_count == indices.len() && self.event_behaviour.ignores_unchanged_terms() {
             return Ok(());
         }
@@ -498,8 +498,7 @@ impl LoanLifecycle<'_> {
         let terms = Terms { disbursed_on: start_date, ..self.terms.clone() };
         let due_on = spans(&terms).map_err(LoanStatus::Terms)?.last().map(|span| span.due);
         let due_on = due_on.ok_or(LoanStatus::PeriodsMustExceedPast)?;
-        let indices: Vec<usize> =
-            self.instalment_row_indices().skip(self.schedule_start().prior_instalment_count).collect();
+        let indices = self.instalment_indices_from(self.schedule_start().prior_instalment_count);
         let first_draw = self.schedule_start().prior_draw_count;
         let first = self.instalment_row_indices().count().saturating_sub(1);
         let old_due_on = self.due_dates().last().copied().unwrap_or(due_on);

@@ -310,7 +310,7 @@ impl LoanLifecycle<'_> {
     /// Distributes credited-back principal evenly over the new instalments, and adds the arrears row
     /// alongside the first.
     fn add_arrears_to_new_schedule(&mut self, first: usize, arrears: Parts, credited: Money, on: Day) {
-        let indices: Vec<usize> = self.instalment_row_indices().skip(first).collect();
+        let indices = self.instalment_indices_from(first);
         let mode = self.contract.terms.rounding.mode;
         let count = u128::try_from(indices.len()).unwrap_or(u128::MAX).max(1);
         let share = mode.divide(credited.to_amount().get(), count, fen_terms::Money::new(1));

@@ -32,15 +32,21 @@ impl LoanLifecycle<'_> {
     /// Returns the payoff amount on a date: amounts due, interest to date, all principal and all charges,
     /// less interest paid for future days.
     pub fn payoff(&self, on: Day) -> Money {
-        self.owed_on_settlement(on).total() - self.overpaid - self.unearned_interest_paid(on)
+        self.ledger_amounts_owed_and_payoff(on).1
     }
 
     /// Returns the amounts owed on a date, as the general ledger holds them. Interest paid for future days
     /// reduces the interest owed, but never the principal. The payoff amount is the total less the rest of
     /// that interest and any overpayment.
     pub fn ledger_amounts_owed_on(&self, on: Day) -> Parts {
-        let owed = self.owed_on_settlement(on);
-        Parts { interest: (owed.interest - self.unearned_interest_paid(on)).clamp_to_non_negative(), ..owed }
+        self.ledger_amounts_owed_and_payoff(on).0
+    }
+
+    /// Returns [`Self::ledger_amounts_owed_on`] and [`Self::payoff`].
+    pub fn ledger_amounts_owed_and_payoff(&self, on: Day) -> (Parts, Money) {
+        let (owed, unearned) = (self.owed_on_settlement(on), self.unearned_interest_paid(on));
+        let interest = (owed.interest - unearned).clamp_to_non_negative();
+        (Parts { interest, ..owed }, owed.total() - self.overpaid - unearned)
     }
 
     pub(crate) fn unearned_interest_paid(&self, on: Day) -> Money {
@@ -61,7 +67,7 @@ impl LoanLifecycle<'_> {
         if self.contract.interest_on == InterestOn::Balance {
             return if charges_full_period { Vec::new() } else { self.interest_paid_twice(on) };
         }
-        let (current, _) = self.interest_to_date(on);
+        let current = self.current_instalment_index(on);
         let future = |(_, row): &(usize, &ScheduleRow)| {
             row.kind == RowKind::Instalment
                 && row.due_status_on(on) == Age::InAdvance

@@ -48,7 +48,7 @@ impl LoanLifecycle<'_> {
                 raise_peak_days_past_due(&mut self.interest_days_past_due_max, row.key, days);
             }
             for component in suspended_charges(self.event_behaviour) {
-                if row.due_on <= on || row.outstanding()[*component].is_positive() {
+                if row.due_on <= on || row.outstanding_of(*component).is_positive() {
                     raise_peak_days_past_due(&mut self.charge_days_past_due_max, (row.key, *component), days);
                 }
             }

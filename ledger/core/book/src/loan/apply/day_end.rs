@@ -17,6 +17,7 @@ use crate::day_end_task::DayEndTask;
 use crate::loan::day_end::{
     CHUNK_LOANS, DAYS_PER_DAY_END_MAX, DayEndReply, PRODUCT_ACCRUALS_PER_WORK_UNIT, TIMESTAMPS_PER_CHUNK,
 };
+use crate::loan::evaluation::EVENTS_ARE_VALID;
 use crate::loan::loans::ProductVersions;
 use crate::loan::order::{LoanAction, LoanOperation};
 use crate::loan::register::LoanSlot;
@@ -316,9 +317,7 @@ impl Book {
             loan.provision_rates = rates;
             loans.register.set_provision_rates(slot, rates);
         }
-        let projection = loans.evaluate_loan(&loan, &loan.events, day);
-        let projection =
-            projection.expect("a loan's events were folded successfully before they were accepted");
+        let projection = loans.evaluate_loan(&loan, &loan.events, day).expect(EVENTS_ARE_VALID);
         total.add(&projection.position.since(&loan.posted_position));
         loans.store_evaluation(slot, loan, &projection, day, accounts);
     }

@@ -35,7 +35,7 @@ impl LoanPlanner<'_> {
         loan.line = Some(line);
         self.check_credit_line_terms(operation, &loan, product, line)?;
         let evaluation = Loans::evaluate_with_product(&loan, product, &[], today, self.loans.behaviour)?;
-        Ok(LoanPlan::for_expanded_loan(loan, &evaluation, None, None, today))
+        Ok(LoanPlan::for_expanded_loan(loan, evaluation, None, None, today))
     }
 
     /// Checks that a credit line's terms would be valid if it were fully drawn on its opening date.
@@ -82,7 +82,7 @@ impl LoanPlanner<'_> {
             self.loans.behaviour,
         );
         loan.contract.subsidy_room = self.loans.claimable_subsidy(&loan, product, draw_date)?;
-        let evaluation = self.loans.evaluate_within_subsidy_cap(&mut loan, product, today)?;
+        let evaluation = self.loans.evaluate_within_subsidy_cap(&mut loan, product, today, None)?;
         let draws = past_disbursement_amounts(&loan);
         let drawn = draws.iter().copied().sum();
         let used = match self.loans.product(loan.product_id).map(|product| product.line) {
@@ -100,7 +100,7 @@ impl LoanPlanner<'_> {
         };
         self.check_disbursement_limits(loan.product_id, &draw)?;
         let external = Some((account, -net_disbursement(&loan, amount)));
-        Ok(LoanPlan::for_expanded_loan(loan, &evaluation, external, None, today))
+        Ok(LoanPlan::for_expanded_loan(loan, evaluation, external, None, today))
     }
 
     pub(super) fn new_loan(

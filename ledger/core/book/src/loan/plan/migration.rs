@@ -10,7 +10,8 @@ use super::{LoanPlan, LoanPlanner, LoanRejection, Status};
 use crate::accounts::Accounts;
 use crate::home::home;
 use crate::index::to_usize;
-use crate::loan::loans::{LoanEvaluation, Loans};
+use crate::loan::evaluation::LoanEvaluation;
+use crate::loan::loans::Loans;
 use crate::loan::order::{LoanAction, LoanOperation, Migration};
 use crate::quantity::AccountId;
 use fen_loans::control::{Position, Role};
@@ -114,7 +115,7 @@ impl LoanPlanner<'_> {
             return Err(Status::MigrationAccountMustBeInternal);
         }
         let account = self.check_account(migration.migration_account_id, product)?;
-        let evaluation = self.loans.evaluate_within_subsidy_cap(&mut loan, product, today)?;
+        let evaluation = self.loans.evaluate_within_subsidy_cap(&mut loan, product, today, None)?;
         let existing = self.loans.loan(loan.id, self.accounts);
         let mut events = loan.events.iter().chain(existing.iter().flat_map(|existing| &existing.events));
         let on = events.next().map_or(today, |migration| migration.effective_on);
@@ -135,7 +136,7 @@ impl LoanPlanner<'_> {
             carried += core::mem::take(&mut past[role]);
         }
         let mut plan =
-            LoanPlan::for_expanded_loan(loan, &evaluation, Some((account, -carried)), reverses, today);
+            LoanPlan::for_expanded_loan(loan, evaluation, Some((account, -carried)), reverses, today);
         plan.control_account_change = plan.control_account_change.since(&past);
         Ok(plan)
     }

@@ -14,7 +14,8 @@ use crate::account::AccountFlags;
 use crate::accounts::Accounts;
 use crate::bank_ids::{Originator, is_bank_generated_id};
 use crate::context::CrossShardFacts;
-use crate::loan::loans::{LoanEvaluation, Loans};
+use crate::loan::evaluation::{EVENTS_ARE_VALID, LoanEvaluation};
+use crate::loan::loans::Loans;
 use crate::loan::order::{LoanAction, LoanOperation, PaymentDirection, event_kind};
 use crate::loan::register::LoanSlot;
 use crate::quantity::{AccountId, AccountSlot, Timestamp};
@@ -25,6 +26,7 @@ use fen_loans::allocation::InAdvance;
 use fen_loans::compact::{CompactLoanChange, CompactLoanState, CompactRepayment, PrecalculatedRepayment};
 use fen_loans::control::{Position, Role, control_account};
 use fen_loans::event::{Event, EventId, EventKind};
+use fen_loans::lifecycle::LoanLifecycle;
 use fen_loans::money::Money;
 use fen_loans::product::Product;
 use fen_loans::record::{Loan, UnpaidInstalments};
@@ -95,18 +97,15 @@ pub(crate) enum CompactLoanDestination {
 impl LoanPlan {
     fn for_expanded_loan(
         loan: Loan,
-        evaluation: &LoanEvaluation,
+        evaluation: LoanEvaluation,
         external_account_change: Option<(AccountSlot, Money)>,
         reverses: Option<EventId>,
         today: Day,
     ) -> Self {
         let control_account_change = evaluation.position.since(&loan.posted_position);
         let product_id = loan.product_id;
-        let register_update = LoanRegisterUpdate::Expanded {
-            loan: Box::new(loan),
-            evaluation: Box::new(evaluation.clone()),
-            reverses,
-        };
+        let register_update =
+            LoanRegisterUpdate::Expanded { loan: Box::new(loan), evaluation: Box::new(evaluation), reverses };
         Self {
             product_id,
             control_account_change,
@@ -359,13 +358,15 @@ impl LoanPlanner<'_> {
             loan.contract.subsidy_room =
                 self.loans.claimable_subsidy(&loan, product, today).map_err(reversal_status)?;
         }
-        let evaluation =
-            self.loans.evaluate_within_subsidy_cap(&mut loan, product, today).map_err(reversal_status)?;
+        let evaluation = self
+            .loans
+            .evaluate_within_subsidy_cap(&mut loan, product, today, None)
+            .map_err(reversal_status)?;
         let is_draw = matches!(reversed.act, LoanAction::Disburse(_));
         let moved = if is_draw { net_disbursement(&loan, amount) } else { amount };
         let external = direction
             .map(|direction| (account, if direction == PaymentDirection::PaidOut { moved } else { -moved }));
-        let plan = LoanPlan::for_expanded_loan(loan, &evaluation, external, Some(event_id), today);
+        let plan = LoanPlan::for_expanded_loan(loan, evaluation, external, Some(event_id), today);
         match reversed.act.merchant() {
             Some(merchant) => self.with_merchant(plan, merchant),
             None => Ok(LoanPlan { remote_payee, ..plan }),
@@ -423,8 +424,11 @@ impl LoanPlanner<'_> {
             });
         }
         let mut loan = self.loans.loan_at(slot, self.accounts);
+        let contract = loan.contract.clone();
+        let earlier = LoanLifecycle::after_events(&contract, &loan.events, &loan.event_behaviours)
+            .expect(EVENTS_ARE_VALID);
         let unpaid_before = {
-            let state = self.loans.lifecycle(&loan);
+            let state = self.loans.with_behaviours(&loan, earlier.clone().advanced_to(today));
             self.check_state_allows_event(&loan, &state, operation, on, amount)?;
             UnpaidInstalments::of(&state, today)
         };
@@ -436,7 +440,7 @@ impl LoanPlanner<'_> {
         {
             loan.contract.subsidy_room = self.loans.claimable_subsidy(&loan, product, on)?;
         }
-        let evaluation = self.loans.evaluate_within_subsidy_cap(&mut loan, product, today)?;
+        let evaluation = self.loans.evaluate_within_subsidy_cap(&mut loan, product, today, Some(earlier))?;
         // A change that is impossible is reported before one that the product does not allow.
         within_limits?;
         if self.loans.behaviour.protects_billed_instalments()
@@ -447,7 +451,7 @@ impl LoanPlanner<'_> {
         {
             return Err(Status::RaisesBilledInstalments);
         }
-        let plan = LoanPlan::for_expanded_loan(loan, &evaluation, external_account_change, None, today);
+        let plan = LoanPlan::for_expanded_loan(loan, evaluation, external_account_change, None, today);
         Ok(LoanPlan { remote_payee, ..plan })
     }
 

@@ -3,6 +3,7 @@
 
 use super::super::bank_days::BankDays;
 use super::super::loans::{Loans, ProductVersions};
+use super::super::parallel::{FOLDS_PER_THREAD_MIN, map_parts};
 use super::events::{slot_to_index_value, to_event_slot};
 use super::restored_loans::{DerivedLoanState, RestoredLoansSummary};
 use super::retirement::to_slot;
@@ -26,12 +27,11 @@ use fen_loans::product::Product;
 use fen_loans::record::Loan;
 use fen_terms::Day;
 use std::collections::BTreeMap;
-use std::panic::resume_unwind;
+use std::ops::Range;
 use std::sync::Arc;
-use std::thread;
 
-/// The number of expanded loans that a thread folds at a time during a restore.
-const FOLDS_PER_THREAD: usize = 1_024;
+/// The number of expanded loans that a restore holds in full at a time.
+const FOLDS_PER_STEP: usize = 4_096;
 
 /// Set in a stored role number if the amount is a migration offset instead of a party's settlement.
 const MIGRATION_OFFSET_FLAG: u8 = 0x80;
@@ -406,31 +406,18 @@ impl Loans {
             let product_entry = loans.products.get_mut(&loans.register.agreement(slot).product_id)?;
             product_entry.borrower_count = product_entry.borrower_count.checked_sub(1)?;
         }
-        let thread_count = thread::available_parallelism().map_or(1, usize::from);
-        for slots in expanded_loan_slots.chunks(thread_count.saturating_mul(FOLDS_PER_THREAD)) {
-            for (slot, loan) in slots.iter().zip(loans.rebuild_in_parallel(slots, accounts)) {
+        for slots in expanded_loan_slots.chunks(FOLDS_PER_STEP) {
+            let rebuild = |part: Range<usize>| -> Vec<_> {
+                slots[part].iter().map(|slot| loans.rebuild_expanded_loan(*slot, accounts)).collect()
+            };
+            let rebuilt = map_parts(0..slots.len(), FOLDS_PER_THREAD_MIN, rebuild);
+            for (slot, loan) in slots.iter().zip(rebuilt.into_iter().flatten()) {
                 let loan = loan?;
                 loans.record_subsidy_usage(loan.product_id, loan.account_id, loan.subsidy_cap_used);
                 loans.register.insert_expanded_loan(*slot, loan);
             }
         }
         Some(loans)
-    }
-
-    fn rebuild_in_parallel(&self, slots: &[LoanSlot], accounts: &Accounts) -> Vec<Option<Loan>> {
-        let rebuild = |slots: &[LoanSlot]| -> Vec<_> {
-            slots.iter().map(|slot| self.rebuild_expanded_loan(*slot, accounts)).collect()
-        };
-        thread::scope(|scope| {
-            let mut parts = slots.chunks(FOLDS_PER_THREAD);
-            let own = parts.next().unwrap_or_default();
-            let workers: Vec<_> = parts.map(|part| scope.spawn(move || rebuild(part))).collect();
-            let mut loans = rebuild(own);
-            for worker in workers {
-                loans.extend(worker.join().unwrap_or_else(|panic| resume_unwind(panic)));
-            }
-            loans
-        })
     }
 
     /// Rebuilds an expanded loan from its commands.
