@@ -71,8 +71,8 @@ def main() -> None:
             execute(process, command)
         for number in range(options.commands):
             first_id = (2 * number + 1) * SALES
-            times = [execute(process, command)[0] * 1e6 / SALES for command in (sales(first_id), repayments(first_id + SALES))]
-            print(f"after {number * SALES:,} sales: takings loan {times[0]:.1f} us, instalment loan {times[1]:.1f} us", flush=True)
+            takings, instalments = (execute(process, make(first_id + n * SALES))[0] for n, make in enumerate((sales, repayments)))
+            print(f"after {number * SALES:,} sales: {takings * 1e6 / SALES:.1f} us, as events {instalments * 1e6 / SALES:.1f} us")
         for loan in execute(process, {"op": "lookup_loans", "ids": [1, 2]})[1]:
             assert sum(map(int, loan["paid"].values())) == 13 * SALES * options.commands, loan
 
