@@ -1,8 +1,11 @@
 //! The loan state of a book: products, the loan register and the business date.
 
+mod evaluation;
+
+pub(crate) use evaluation::{EVENTS_ARE_VALID, LoanEvaluation};
+
 use super::bank_days::{BankDays, calendar_day};
 use super::catalog::LoanCatalog;
-use super::evaluation::{EVENTS_ARE_VALID, LoanEvaluation};
 use super::order::{LoanAction, LoanOperation, Opening};
 use super::register::{CreditLineState, LoanRecord, LoanRegister, LoanSlot};
 use crate::accounts::Accounts;

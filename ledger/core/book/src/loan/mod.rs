@@ -15,7 +15,6 @@ pub mod bank_days;
 pub(crate) mod catalog;
 pub mod command;
 pub mod day_end;
-mod evaluation;
 pub mod findings;
 pub(crate) mod lending_limits;
 pub mod loans;

@@ -1,7 +1,6 @@
 //! The result of a loan lookup, as of the business date.
 
-use super::evaluation::EVENTS_ARE_VALID;
-use super::loans::Loans;
+use super::loans::{EVENTS_ARE_VALID, Loans};
 use super::order::OriginationData;
 use crate::accounts::Accounts;
 use crate::quantity::{AccountId, Amount};

@@ -17,8 +17,7 @@ use crate::day_end_task::DayEndTask;
 use crate::loan::day_end::{
     CHUNK_LOANS, DAYS_PER_DAY_END_MAX, DayEndReply, PRODUCT_ACCRUALS_PER_WORK_UNIT, TIMESTAMPS_PER_CHUNK,
 };
-use crate::loan::evaluation::EVENTS_ARE_VALID;
-use crate::loan::loans::ProductVersions;
+use crate::loan::loans::{EVENTS_ARE_VALID, ProductVersions};
 use crate::loan::order::{LoanAction, LoanOperation};
 use crate::loan::register::LoanSlot;
 use crate::loan::timestamps::TIMESTAMPS_PER_EVENT;

@@ -1,6 +1,6 @@
 //! Folds a loan's events into what the book stores and posts, within the borrower's subsidy cap.
 
-use super::loans::Loans;
+use super::Loans;
 use crate::ProductNumber;
 use crate::behaviour::Behaviour;
 use crate::home::customer_id_of;
