@@ -80,7 +80,7 @@ impl Loans {
             let (interest_paid_in_advance, overpaid) = (Money::ZERO, Money::ZERO);
             return Ok(PayoffQuote { on, payoff, owed, interest_paid_in_advance, overpaid });
         }
-        let (payoff, owed, overpaid) = (state.payoff(on), state.ledger_amounts_owed_on(on), state.overpaid);
+        let ((owed, payoff), overpaid) = (state.ledger_amounts_owed_and_payoff(on), state.overpaid);
         let interest_paid_in_advance = (owed.total() - overpaid - payoff).clamp_to_non_negative();
         Ok(PayoffQuote {
             on,
